@@ -24,6 +24,7 @@ import (
 	"weir/internal/capacity"
 	"weir/internal/supervise"
 	"weir/service/member"
+	"weir/trainer"
 	"weir/transport"
 	"weir/worker"
 )
@@ -199,7 +200,7 @@ func isPermanentError(err error) bool {
 	var unopened *worker.TrainerStartError
 	return errors.As(err, &folder) || errors.As(err, &refused) || errors.As(err, &unopened) ||
 		errors.Is(err, worker.ErrState) || errors.Is(err, member.ErrRevoked) || errors.Is(err, capacity.ErrInsufficient) ||
-		errors.Is(err, transport.ErrNoKeys) || errors.Is(err, transport.ErrUnexpectedKeys)
+		errors.Is(err, transport.ErrNoKeys) || errors.Is(err, transport.ErrUnexpectedKeys) || errors.Is(err, trainer.ErrTrainingLost)
 }
 
 // versionString describes the binary: its build, Go version and platform.

@@ -130,6 +130,9 @@ func (j *folderRun) simulate(ctx context.Context, opt simulate.Options) (*record
 	var diverged *simulate.DivergedError
 	interrupted := errors.Is(err, context.Canceled)
 	finish = cmp.Or(finish, record.CopyModelCompanions(j.dir))
+	if errors.Is(err, trainer.ErrTrainingLost) { // the run cannot be resumed: its clients have finished
+		return nil, result, errors.New(err.Error() + "\n  its record is in " + j.dir) // unwrapped, for exit status 1
+	}
 	if failed := err != nil && !interrupted && !errors.As(err, &diverged); failed || finish != nil {
 		if !failed {
 			err = finish

@@ -87,6 +87,7 @@ func (c Config) problemRun(on problem.Machine) problem.Run {
 		Local: c.localSettings(), Rules: problem.RulesNumbered(uint8(c.Rules())),
 	}
 	r.OwnData, r.MustValidate = c.Clients.OwnData, !c.Clients.OwnData || c.IsSet("evaluate.by")
+	r.IsUnlimited = c.Stop == Stop{}
 	if semantics.Has(c.Rules(), semantics.StartSuppliesConstants) {
 		r.Start = string(c.Problem.Start)
 	}

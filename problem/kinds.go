@@ -78,6 +78,8 @@ type Run struct {
 	ChangedLocalKeys []string
 	// NeedsESS is true if the staleness rule depends on the effective sample size of a round.
 	NeedsESS bool
+	// IsUnlimited is true if the config has no stop condition, so that only its scripts end the run.
+	IsUnlimited bool
 	Machine
 }
 

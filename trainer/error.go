@@ -10,6 +10,9 @@ import (
 // that would give a wrong result. Restarting the program does not help.
 var ErrUnsupported = errors.New("the program does something that is not supported")
 
+// ErrTrainingLost matches the error of a script that has more to train after its run has ended.
+var ErrTrainingLost = errors.New("the run has ended too early")
+
 var errPoolClosed = errors.New("the pool of trainer processes is closed")
 
 // Error describes a failure of a trainer program.

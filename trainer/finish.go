@@ -34,7 +34,7 @@ func (p *Pool[T]) Finish(ctx context.Context, e problem.Ending[T]) {
 		own := r
 		own.Client, r.Export = number, ""
 		processes.Go(func() {
-			if err := p.finishProcess(ctx, own, fillWith(e.X)); err != nil && p.config.Warn != nil {
+			if err := p.finishProcess(ctx, own, fillWith(e.X)); err != nil && p.config.Warn != nil && p.lostTraining.Load() == nil {
 				p.config.Warn(p.explainFailedEnding(ctx, number, err))
 			}
 		})
@@ -64,7 +64,13 @@ func (p *pool) finishProcess(ctx context.Context, r request, fill func([]byte)) 
 		return err
 	}
 	s.hasFinalModel.Store(true)
-	err = s.call(ctx, slot, r, nil, fill, func([]byte, *response) error { return nil })
+	err = s.call(ctx, slot, r, nil, fill, func(_ []byte, a *response) error {
+		if a.Error != "" {
+			lost := fmt.Errorf("%w for the script of client %d: %s", ErrTrainingLost, r.Client, a.Error)
+			p.lostTraining.CompareAndSwap(nil, &lost)
+		}
+		return nil
+	})
 	s.activeSlotUsers.Done()
 	if !p.config.Isolate {
 		return err

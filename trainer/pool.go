@@ -31,6 +31,8 @@ type pool struct {
 
 	hasOpenMetrics atomic.Bool // a process evaluates, although it may declare no metric
 
+	lostTraining atomic.Pointer[error] // what a script has answered to finish; Close returns it
+
 	mu                   sync.Mutex
 	stateChanged         *sync.Cond // signalled when a slot is freed, a process is ready, or the pool ends
 	sessions             []*session // one for each running process

@@ -39,6 +39,9 @@ type RunInfo struct {
 	ChangedLocalKeys []string `json:"changed,omitempty"`
 	NeedsESS         bool     `json:"-"`
 
+	// IsUnlimited is that of problem.Run.
+	IsUnlimited bool `json:"unlimited,omitempty"`
+
 	// MustOverlap is set if the program has to implement local.overlap.
 	MustOverlap bool `json:"-"`
 
@@ -129,6 +132,7 @@ func (p *pool) waitUntilLocked(ctx context.Context, holds func() bool) error {
 }
 
 // Close stops all processes. Idle processes are asked to exit, and the others are terminated.
+// Its error matches ErrTrainingLost.
 func (p *pool) Close() error {
 	p.shutDown(errPoolClosed)
 	p.mu.Lock()
@@ -155,6 +159,9 @@ func (p *pool) Close() error {
 	}
 	p.goroutines.Wait()
 	p.kept.close()
+	if err := p.lostTraining.Load(); err != nil {
+		return *err
+	}
 	return nil
 }
 

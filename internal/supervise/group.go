@@ -51,7 +51,7 @@ func (g *Group) Run(ctx context.Context, name string, nice int, args ...string) 
 	for {
 		out := new(outputCapture)
 		exit, runErr := g.runOnce(ctx, name, nice, args, out)
-		if runErr == nil || ctx.Err() != nil {
+		if runErr == nil || ctx.Err() != nil && exit.Code != ExitPermanent { // a request to stop hides no refusal
 			return nil
 		}
 		delay, err := policy.Next(exit)

@@ -99,6 +99,7 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 	}
 	run.Args, run.MustOverlap = preserveFloats(c.Args), r.Local.Overlap > 0
 	run.PrivateSGD, run.ChangedLocalKeys, run.NeedsESS = r.PrivateSGD, r.ChangedLocalKeys, r.NeedsESS
+	run.IsUnlimited = r.IsUnlimited
 	if !semantics.Has(r.Rules.Number(), semantics.FloatArgs) {
 		run.Args = c.Args
 	}

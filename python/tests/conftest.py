@@ -17,9 +17,16 @@ sys.path[:0] = [str(Path(__file__).parent), str(Path(__file__).parent / "trainer
 from host import Host
 
 import weir
+from weir import notices
 from weir.running import _memory
 from weir.session import Session
 from weir.wire import Wire
+
+
+@pytest.fixture(autouse=True)
+def forget_warnings() -> None:
+    """A trainer in this process must not pass on the warnings of an earlier test."""
+    notices._pending.clear()
 
 
 @pytest.fixture

@@ -8,12 +8,13 @@ import pytest
 torch = pytest.importorskip("torch")
 
 from sites import SCRIPTS, run_weir
+from tiers import full
 
 import weir
-from weir.stages import is_repeated
+from weir.stages040 import is_repeated
 
 
-def train(folder, script="ends.py", *changes, command="sim", **args):
+def train(folder, script="ends.py", *changes, command="sim", status=0, **args):
     config = {
         "problem": {
             "kind": "program",
@@ -29,7 +30,7 @@ def train(folder, script="ends.py", *changes, command="sim", **args):
     (folder / "run.yaml").write_text(json.dumps(config))
     flags = [f"--set={change}" for change in changes] + ["--coordinators=1"] * (command == "up")
     ended = run_weir(folder, command, "run.yaml", "--out=run", *flags)
-    assert ended.returncode == 0, ended.stderr
+    assert ended.returncode == status, ended.stderr
     return weir.read(folder / "run"), ended.stderr
 
 
@@ -59,6 +60,22 @@ def test_scripts_keep_their_own_length(tmp_path, command):
 
 def test_a_script_without_finish_is_warned_and_not_restarted(tmp_path):
     record, said = train(tmp_path, kind="forgets", lengths=[6, 9])
+    assert "call run.finish() after the training loop" in said
+    assert record.updates()["steps"].sum() == 15
+
+
+@pytest.mark.parametrize("cause", ["exit", "signal"])
+def test_a_script_that_is_interrupted_is_started_again(tmp_path, cause):
+    changes = ["aggregate.kind=fedavg", "stop.versions=5"]
+    watches = {"lengths": [99, 99]} if cause == "signal" else {}
+    record, _ = train(tmp_path, "ends.py", *changes, interruption=cause, **watches)
+    assert (tmp_path / "interrupted").exists()
+    assert sum(record.updates()["client"] == 1) >= 4
+    require_final_model(tmp_path, record)
+
+
+def test_a_run_without_a_limit_ends_although_its_scripts_read_over(tmp_path):
+    record, said = train(tmp_path, kind="forgets", lengths=[6, 9], watches=True)
     assert "call run.finish() after the training loop" in said
     assert record.updates()["steps"].sum() == 15
 
@@ -112,11 +129,37 @@ def test_hugging_face_saves_and_exports_the_final_model(tmp_path, lora):
         assert WORDS.items() <= tokenizer.get_vocab().items()
 
 
+def test_early_stopping_sends_the_last_steps_and_no_checkpoint(tmp_path):
+    pytest.importorskip("transformers")
+    alone = [
+        "clients={count: 1, concurrency: 1, durations: [1]}",
+        "aggregate.kind=fedavg",
+        "local.steps=5",
+    ]
+    record, said = train(tmp_path, "ends_early_hf.py", *alone)
+    weights = json.loads((tmp_path / "weights.json").read_text())
+    assert len(weights) % 5 and record.updates()["steps"].sum() == len(weights)
+    assert record.model()["w"][0] == pytest.approx(weights[-1])
+    assert "load_best_model_at_end is not applied" in said
+
+
+@pytest.mark.parametrize("command", ["sim", pytest.param("up", marks=full)])
+def test_a_stage_after_the_end_fails_the_run(tmp_path, command):
+    pytest.importorskip("pytorch_lightning")
+    alone = ["clients={count: 1, concurrency: 1, durations: [1]}", "aggregate.kind=fedavg"]
+    record, said = train(tmp_path, "ends_in_stages.py", *alone, command=command, status=1)
+    assert record.updates()["steps"].sum() == 3 + 6  # the third stage is hidden
+    assert "finish=False" in said and "--resume" not in said
+    assert "ModelCheckpoint: best_model_path" in said
+    assert record.versions()["val_loss"][-1] < record.versions()["val_loss"][0]
+
+
 def test_lightning_validates_and_saves_the_final_model(tmp_path):
     pytest.importorskip("lightning")
     from ends_lightning import VALIDATION, Regression
 
-    record, _ = train(tmp_path, "ends_lightning.py")
+    record, said = train(tmp_path, "ends_lightning.py")
+    assert "ModelCheckpoint" not in said
     assert record.updates()["steps"].sum() == 2 * (5 + 9)
     for client in range(2):
         model = Regression.load_from_checkpoint(tmp_path / f"site-{client}/last.ckpt")

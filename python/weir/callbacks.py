@@ -7,10 +7,9 @@ import traceback
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from weir import semantics
+from weir import semantics, stages, stages040
 from weir.joined import Joined
 from weir.notices import warn
-from weir.stages import will_train_again
 
 Validation = Callable[[], tuple[Mapping[str, Any], int]]
 """Runs a library's validation, and returns its metrics and the number of samples."""
@@ -54,15 +53,21 @@ def add_default_evaluation(
         options["evaluate"] = evaluate
 
 
-def should_finish(run: Joined, finishes: bool | None) -> bool:
+def should_finish(run: Joined, trainer: Any, finishes: bool | None) -> bool:
     """Returns whether the end of a trainer's training is the end of its client's part.
 
     Args:
         run: The script's run.
+        trainer: The library's trainer.
         finishes: The callback's option. A script that reads `run.over` may train again.
 
     """
     if finishes is not None:
         return finishes
-    is_open = run._rules not in semantics.FINISHING_SCRIPTS or run._ending.is_watched
-    return not (is_open or will_train_again())
+    if run._rules not in semantics.FINISHING_SCRIPTS or run._ending.is_watched:
+        return False
+    if run._rules not in semantics.TRACED_STAGES:
+        return not stages040.will_train_again()
+    is_last_stage = not stages.will_train_again(trainer)
+    run._ending.is_inferred |= is_last_stage and not run._ending.is_over
+    return is_last_stage

@@ -155,23 +155,26 @@ class Connection:
         self._send(op="validated", slot=slot, metrics=_encode_metrics(metrics), samples=samples)
 
     def send_aggregate(self, slot: int, state: bytes) -> None:
-        """Answers `combine`.
+        """Answers `combine`, and passes on the oldest warning that weir has not shown.
 
         Args:
             slot: Index of the slot that holds the next model.
             state: The aggregation function's encoded state.
 
         """
-        self._send(state, op="combined", slot=slot)
+        fields: dict[str, Any] = {"warning": warning} if (warning := take_warning()) else {}
+        self._send(state, op="combined", slot=slot, **fields)
 
-    def send_finished(self, slot: int) -> None:
+    def send_finished(self, slot: int, error: str | None = None) -> None:
         """Answers `finish`, and passes on the warnings that weir has not shown.
 
         Args:
             slot: Index of the slot.
+            error: Why the run's model lacks a part of the program's training, if it does.
 
         """
-        self._send(op="finished", slot=slot, warnings=list(iter(take_warning, "")))
+        fields: dict[str, Any] = {"error": error} if error else {}
+        self._send(op="finished", slot=slot, warnings=list(iter(take_warning, "")), **fields)
 
     def send_error(self, slot: int, error: BaseException) -> None:
         """Reports an error to weir, which decides whether the run continues.

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import dis
+import signal
 import sys
 import time
+import traceback
 from collections.abc import Callable
 from typing import Any, NoReturn
 
@@ -25,6 +27,8 @@ class Ending:
         """Whether weir sends no further request."""
         self.is_watched = False
         """Whether the script has read `run.over`."""
+        self.is_inferred = False
+        """Whether a callback has ended the client's part without being told to."""
         self.slot: int | None = None
         """The slot of the request `finish`, which the script answers when it exits."""
         self._restore: Callable[[], None] | None = None
@@ -73,10 +77,13 @@ class ExitStatus:
         while self._outermost.f_back is not None:
             self._outermost = self._outermost.f_back
         self._has_exited_cleanly = False
+        self.is_signalled = False
+        """Whether a signal handler has called `sys.exit`."""
         original = sys.exit
 
         def exit_script(status: Any = None) -> NoReturn:
             self._has_exited_cleanly = status in (None, 0)
+            self.is_signalled = _is_handling_signal()
             original(status)
 
         sys.exit = exit_script
@@ -86,3 +93,9 @@ class ExitStatus:
         frame = self._outermost
         has_returned = dis.opname[frame.f_code.co_code[frame.f_lasti]].startswith("RETURN")
         return has_returned or self._has_exited_cleanly
+
+
+def _is_handling_signal() -> bool:
+    handlers = (signal.getsignal(number) for number in signal.valid_signals())
+    codes = {getattr(getattr(h, "func", h), "__code__", None) for h in handlers}  # also of partials
+    return any(frame.f_code in codes for frame, _ in traceback.walk_stack(sys._getframe()))

@@ -12,7 +12,7 @@ import torch
 import transformers
 from transformers.trainer_pt_utils import find_batch_size
 
-from weir import semantics
+from weir import semantics, validation, validation040
 from weir.callbacks import add_default_evaluation, should_finish
 from weir.cycle import Cycle
 from weir.joined import Joined, size
@@ -94,9 +94,12 @@ class Callback(transformers.TrainerCallback):
         if evaluate := options.get("evaluate"):
             options["evaluate"] = lambda: _select_metrics(evaluate(), options.get("metrics"))
         has_data = trainer.eval_dataset is not None
-        add_default_evaluation(
-            self._run, options, partial(_run_validation, trainer) if has_data else None
-        )
+        source = validation if self._run._rules in semantics.LIBRARY_VALIDATION else validation040
+        validate = partial(source.validate_transformers, trainer) if has_data else None
+        add_default_evaluation(self._run, options, validate)
+        if self._run._rules in semantics.UNLOADED_CHECKPOINTS:
+            # The checkpoint would replace the steps that the round has yet to send.
+            trainer._load_best_model = lambda: None
         if self._run._has_open_metrics and has_data and "metrics" not in options:
             options["metrics"] = _declare_main_metric(args, trainer.eval_dataset)
         self._run._exportable = model if hasattr(model, "save_pretrained") else None
@@ -155,7 +158,7 @@ class Callback(transformers.TrainerCallback):
         if self._progress is not None:
             self._progress.end_step(control)
         self._run.step()
-        if control.should_training_stop and should_finish(self._run, self._finishes):
+        if control.should_training_stop and self._should_finish():
             self._run._finish_training()  # before the trainer's last evaluation and checkpoint
         control.should_training_stop |= self._run._ending.is_over
 
@@ -169,32 +172,19 @@ class Callback(transformers.TrainerCallback):
             **_: Further arguments, which are ignored.
 
         """
-        if not (self._run._ending.is_over or should_finish(self._run, self._finishes)):
-            return
-        if args.load_best_model_at_end and state.best_model_checkpoint:
+        is_unloaded = vars(self._trainer).pop("_load_best_model", None) is not None
+        is_last_stage = self._run._ending.is_over or self._should_finish()
+        has_best = args.load_best_model_at_end and state.best_model_checkpoint
+        if has_best and (is_unloaded or is_last_stage):
             warn(
                 "load_best_model_at_end is not applied, since the trainer's checkpoints hold this "
                 "client's own model: it ends with the final global one. Set checkpoint.best instead"
             )
-        self._run.finish()
+        if is_last_stage:
+            self._run._end_part()
 
-
-def _run_validation(trainer: transformers.Trainer) -> tuple[dict[str, Any], int]:
-    """Evaluates without `Trainer.evaluate`, which would log, and advance early stopping."""
-    names = list(trainer.eval_dataset) if isinstance(trainer.eval_dataset, dict) else [None]
-    metrics, samples = {}, 0
-    for name in names:
-        output = trainer.evaluation_loop(
-            trainer.get_eval_dataloader(name),
-            description="Evaluation",
-            prediction_loss_only=True if trainer.compute_metrics is None else None,
-            metric_key_prefix="eval",
-        )
-        for key, value in output.metrics.items():
-            if not key.endswith("_time"):
-                metrics[(f"{name}_" if name else "") + key.removeprefix("eval_")] = value
-        samples += output.num_samples or 0
-    return metrics, samples
+    def _should_finish(self) -> bool:
+        return should_finish(self._run, self._trainer, self._finishes)
 
 
 def _declare_main_metric(args: Any, data: Any) -> dict[str, str]:

@@ -7,7 +7,7 @@ import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from types import TracebackType
-from typing import Any, Literal
+from typing import Any, Literal, NoReturn
 
 from weir import semantics
 from weir.connection import (
@@ -120,6 +120,7 @@ class Joined:
         self.args = message.get("args") or {}
         self.local = self._local = message.get("local") or {}
         self._rules = semantics.read_rules(message)
+        self._is_unlimited = bool(message.get("unlimited"))
         self._start_tensors = message.get("start")
         self._noise = NoiseGuard(message["kind"])
         self._reset_losses()
@@ -263,8 +264,8 @@ class Joined:
         tested or saved. It sends the steps since the last round. The run ends when all clients have
         finished, or at its stop condition.
         """
-        self._finish_training()
-        self._ending.release()
+        self._ending.is_inferred = False
+        self._end_part()
 
     def step(self) -> None:
         """Ends an iteration of a script that has passed `keep` to `attach`.
@@ -308,6 +309,10 @@ class Joined:
         rms, ess = old.rms if rms is None else rms, old.ess if ess is None else ess
         self._report = Report(None, 0, 0, rms, ess, {**old.metrics, **metrics})
 
+    def _end_part(self) -> None:
+        self._finish_training()
+        self._ending.release()
+
     def _finish_training(self) -> None:
         if self._module is None:
             raise UnsupportedError("finish was called before attach")
@@ -326,6 +331,8 @@ class Joined:
     def _attach_again(
         self, model: Any, optimizers: list[Any], evaluate: Any, keep: Sequence[Any] | None
     ) -> None:
+        if self._has_finished and self._ending.is_inferred:
+            self._fail_finished_run()
         if self._has_finished:
             warn(
                 "finish: the script trains again after its part has ended, so this training is "
@@ -338,6 +345,17 @@ class Joined:
         self._optimizers.attach(optimizers[0])
         if self._kept is not None:
             self._kept.replace(optimizers, keep)
+
+    def _fail_finished_run(self) -> NoReturn:
+        reason = (
+            "finish: the script trains again after its part has ended, so the run's model lacks "
+            "this training. Give the callbacks of the earlier stages finish=False, and start a "
+            "new run. If this training is meant to be local, give the last of them finish=True"
+        )
+        if self._ending.slot is not None:
+            self._connection.send_finished(self._ending.slot, reason)
+            self._ending.slot = None
+        raise UnsupportedError(reason)
 
     @property
     def _default_keep(self) -> list[Any] | None:
@@ -671,6 +689,11 @@ class Joined:
         try:
             if self._module is None or self._rules not in semantics.FINISHING_SCRIPTS:
                 raise RuntimeError("the script has ended before the run: train until run.over")
+            if self._rules in semantics.RESTARTED_SCRIPTS and self._is_exit_an_interruption():
+                raise RuntimeError(
+                    "the script has ended before the run: train until run.over, "
+                    "or end its part with run.finish()"
+                )
             if not self._exit_status.is_success():
                 raise RuntimeError("the script has exited before the run: call run.finish() first")
             if isinstance(self._ranks, Group) and find_process_group() is None:
@@ -683,6 +706,12 @@ class Joined:
         except Exception as error:
             self._report_error(error)
             self._has_failed = True
+
+    def _is_exit_an_interruption(self) -> bool:
+        """Returns whether the script would train on. A run without a limit awaits its end."""
+        return self._exit_status.is_signalled or (
+            self._ending.is_watched and not self._is_unlimited
+        )
 
     def _report_error(self, error: BaseException) -> None:
         """Tells weir why this process exits.

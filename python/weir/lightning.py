@@ -2,24 +2,45 @@
 
 from __future__ import annotations
 
+import importlib
+import importlib.util
 import math
+import sys
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
-import lightning
 import torch
 
+from weir import semantics, validation, validation040
 from weir.callbacks import add_default_evaluation, should_finish
 from weir.cycle import Cycle
 from weir.joined import Joined, size
-from weir.notices import UnsupportedError
+from weir.notices import UnsupportedError, warn
 from weir.parallel import DEEPSPEED
-from weir.validation import count_samples, find_validation_data, replace_method, run_validation
+from weir.validation import (
+    LIGHTNING_PACKAGES,
+    count_samples,
+    find_validation_data,
+    import_lightning,
+    replace_attributes,
+)
 
 
-class Callback(lightning.Callback):
+def _choose_package() -> str:
+    """Returns the name under which the script has imported Lightning, or else an installed one."""
+    imported = [name for name in LIGHTNING_PACKAGES if name in sys.modules]
+    installed = (p for p in LIGHTNING_PACKAGES if importlib.util.find_spec(p.partition(".")[0]))
+    return imported[0] if imported else next(installed, LIGHTNING_PACKAGES[0])
+
+
+_LightningCallback: Any = importlib.import_module(_choose_package()).Callback
+
+
+class Callback(_LightningCallback):
     """Exchanges the model of a `lightning.Trainer` with weir every few steps.
+
+    It works with both `lightning` and `pytorch_lightning`.
 
     By default a client's weight is the size of its training set, and the global model is evaluated
     by the module's `validation_step`, on the validation data of `fit`. Training ends with the run
@@ -43,6 +64,10 @@ class Callback(lightning.Callback):
         self._finishes = finish
         self._options = options
         self._samples = 1
+        self._is_last_checkpoint_own = False
+        for name in LIGHTNING_PACKAGES:  # the script may have imported it after this module
+            if name in sys.modules and not isinstance(self, base := sys.modules[name].Callback):
+                self.__class__ = _add_base(type(self), base)
 
     def on_train_start(self, trainer: Any, pl_module: Any) -> None:
         """Loads the newest version.
@@ -52,7 +77,7 @@ class Callback(lightning.Callback):
             pl_module: The LightningModule being trained.
 
         """
-        if isinstance(trainer.strategy, lightning.pytorch.strategies.DeepSpeedStrategy):
+        if isinstance(trainer.strategy, import_lightning(trainer, "strategies").DeepSpeedStrategy):
             raise UnsupportedError(DEEPSPEED)
         self._run._expect_ranks(trainer.world_size)
         self._options.setdefault("samples", size(trainer.train_dataloader))
@@ -61,10 +86,12 @@ class Callback(lightning.Callback):
             schedulers = [config.scheduler for config in trainer.lr_scheduler_configs]
             options["keep"] = [*schedulers, trainer.precision_plugin, _Progress(trainer), *keep]
         loaders = find_validation_data(trainer)
+        source = validation if self._run._rules in semantics.LIBRARY_VALIDATION else validation040
+        validate = partial(source.validate_lightning, trainer)
         if evaluate := options.get("evaluate"):
-            options["evaluate"] = partial(_evaluate_within_fit, trainer, evaluate)
-        validate = None if loaders is None else partial(run_validation, trainer, loaders)
-        add_default_evaluation(self._run, options, validate)
+            options["evaluate"] = partial(_evaluate_within_fit, trainer, validate, evaluate)
+        default = None if loaders is None else partial(validate, loaders)
+        add_default_evaluation(self._run, options, default)
         self._run.attach(pl_module, trainer.optimizers, **options)
 
     def on_train_batch_start(
@@ -111,7 +138,7 @@ class Callback(lightning.Callback):
         is_last_epoch = trainer.current_epoch + 1 == trainer.max_epochs
         is_last_step = trainer.global_step == trainer.max_steps
         if (is_last_step or (is_last_epoch and trainer.is_last_batch)) and should_finish(
-            self._run, self._finishes
+            self._run, trainer, self._finishes
         ):
             self._run._finish_training()  # before the trainer's last validation and checkpoint
         trainer.should_stop |= self._run._ending.is_over
@@ -124,22 +151,53 @@ class Callback(lightning.Callback):
             pl_module: The LightningModule being trained.
 
         """
-        if self._run._ending.is_over or should_finish(self._run, self._finishes):
-            self._run.finish()
+        if self._run._ending.is_over or should_finish(self._run, trainer, self._finishes):
+            self._warn_of_own_checkpoint(trainer)
+            self._run._end_part()
+
+    def on_save_checkpoint(self, trainer: Any, pl_module: Any, checkpoint: Any) -> None:
+        """Notes whether a checkpoint holds the final global model.
+
+        Args:
+            trainer: The Lightning trainer.
+            pl_module: The LightningModule being trained.
+            checkpoint: What Lightning is about to save.
+
+        """
+        self._is_last_checkpoint_own = not self._run._ending.is_over
+
+    def _warn_of_own_checkpoint(self, trainer: Any) -> None:
+        for saver in trainer.checkpoint_callbacks:
+            is_selected = getattr(saver, "monitor", None) is not None
+            if getattr(saver, "best_model_path", "") and (
+                is_selected or self._is_last_checkpoint_own
+            ):
+                warn(
+                    'ModelCheckpoint: best_model_path and ckpt_path="best" may give this '
+                    "client's own model, not the global one. Test and save the module as fit "
+                    "leaves it, and set checkpoint.best for the best global model"
+                )
+                return
 
 
-def _evaluate_within_fit(trainer: Any, evaluate: Callable[[], Any]) -> Any:
+def _add_base(kind: type, base: type) -> Any:
+    return type(kind.__name__, (kind, base), {"__module__": kind.__module__})
+
+
+def _evaluate_within_fit(
+    trainer: Any, validate: Callable[[Any], Any], evaluate: Callable[[], Any]
+) -> Any:
     """Calls a script's `evaluate`. Lightning's own `validate` would tear down the running `fit`."""
 
-    def validate(model: Any = None, dataloaders: Any = None, *_: Any, **options: Any) -> Any:
+    def validate_data(model: Any = None, dataloaders: Any = None, *_: Any, **options: Any) -> Any:
         if (datamodule := options.get("datamodule")) is not None:
             dataloaders = datamodule
-        if isinstance(dataloaders, lightning.LightningDataModule):
+        if isinstance(dataloaders, import_lightning(trainer, "core").LightningDataModule):
             dataloaders = dataloaders.val_dataloader()
         loaders = find_validation_data(trainer) if dataloaders is None else dataloaders
-        return [run_validation(trainer, loaders)[0]]
+        return [{name: float(value) for name, value in validate(loaders)[0].items()}]
 
-    with replace_method(trainer, "validate", validate):
+    with replace_attributes(trainer, validate=validate_data):
         return evaluate()
 
 

@@ -52,6 +52,15 @@ CALLBACKS_EVALUATE = _since(_RELEASE_040)
 WHOLE_TRAINING_STATE = _since(_RELEASE_040)
 """Master weights, the modules of a loss and the buffers of wrapped modules follow the model."""
 
+RESTARTED_SCRIPTS = _since(_RELEASE_050)
+"""An early exit is no finish if the script has read `run.over`, or if a signal has caused it."""
+TRACED_STAGES = _since(_RELEASE_050)
+"""A later stage of training is found by following the callback, whatever the variables' names."""
+LIBRARY_VALIDATION = _since(_RELEASE_050)
+"""The callbacks evaluate through their library's own loop, and undo its effects on training."""
+UNLOADED_CHECKPOINTS = _since(_RELEASE_050)
+"""`transformers.Trainer` does not load its best checkpoint at the end of training."""
+
 
 def read_rules(welcome: Mapping[str, Any]) -> int:
     """Returns the run's semantics version. A weir that does not send one is 0.2.0 or older.

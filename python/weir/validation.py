@@ -1,16 +1,73 @@
-"""Runs the validation of a LightningModule between rounds, while `fit` owns Lightning's loops."""
+"""Runs a library's own validation between rounds, without a trace in the training around it."""
 
 from __future__ import annotations
 
-import inspect
-from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping
+import copy
+import importlib
+import re
+from collections import ChainMap
+from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
 import torch
-from lightning.pytorch.utilities.combined_loader import CombinedLoader
-from lightning.pytorch.utilities.model_helpers import is_overridden
+
+from weir.snapshot import undo_changes
+
+LIGHTNING_PACKAGES = ("lightning.pytorch", "pytorch_lightning")
+"""The two names of one library. Each refuses the other's classes."""
+
+_COST_METRIC = re.compile(r"(_time|(^|_)(runtime|(samples|steps)_per_second)|_mem_\w+_delta)$")
+# weir restores the model itself, and the rest is data, or a cache that owns processes.
+_UNRESTORED = ("model", "model_wrapped", "train_dataset", "eval_dataset", "_eval_dataloaders")
+
+
+def validate_transformers(trainer: Any) -> tuple[dict[str, Any], int]:
+    """Returns the metrics of `trainer.evaluate()` without their prefix, and the number of samples.
+
+    Args:
+        trainer: The `transformers.Trainer`. It logs nothing, and calls none of its callbacks.
+
+    """
+    run_loop, samples = trainer.evaluation_loop, 0
+
+    def run_counted_loop(*args: Any, **named: Any) -> Any:
+        nonlocal samples
+        output = run_loop(*args, **named)
+        samples += output.num_samples or 0
+        return output
+
+    own = [value for name, value in vars(trainer).items() if name not in _UNRESTORED]
+    with (
+        undo_changes(trainer.state, trainer.control, *own),
+        replace_attributes(trainer, evaluation_loop=run_counted_loop, log=_do_nothing),
+        replace_attributes(trainer.callback_handler, callbacks=[]),
+        replace_attributes(trainer, **_list_scalars(trainer)),
+    ):
+        measured = trainer.evaluate() or {}
+    metrics = {
+        name.removeprefix("eval_"): value
+        for name, value in measured.items()
+        if not _COST_METRIC.search(name)
+    }
+    return metrics, samples or int(bool(metrics))  # a subclass may have a loop of its own
+
+
+def _list_scalars(owner: Any) -> dict[str, Any]:
+    return {name: x for name, x in vars(owner).items() if isinstance(x, int | float | None)}
+
+
+def import_lightning(trainer: Any, module: str) -> Any:
+    """Returns a module of the Lightning package to which a trainer belongs.
+
+    Args:
+        trainer: The Lightning trainer.
+        module: The module's name within the package.
+
+    """
+    origins = [base.__module__ for base in type(trainer).__mro__]
+    package = next(p for p in LIGHTNING_PACKAGES if f"{p}.trainer.trainer" in origins)
+    return importlib.import_module(f"{package}.{module}")
 
 
 def find_validation_data(trainer: Any) -> Any:
@@ -21,91 +78,92 @@ def find_validation_data(trainer: Any) -> Any:
 
     """
     source = trainer.fit_loop.epoch_loop.val_loop._data_source
+    is_overridden = import_lightning(trainer, "utilities.model_helpers").is_overridden
     validates = trainer.limit_val_batches and is_overridden(
         "validation_step", trainer.lightning_module
     )
     return source.dataloader() if validates and source.is_defined() else None
 
 
-def run_validation(trainer: Any, loaders: Any) -> tuple[dict[str, float], int]:
+def validate_lightning(trainer: Any, loaders: Any) -> tuple[dict[str, Any], int]:
     """Returns what the module logs in a validation epoch, and the number of samples.
+
+    `Trainer.validate` would tear down the running `fit`, so this runs a second instance of the loop
+    with which `fit` validates. It calls all hooks of the module, and no callback.
 
     Args:
         trainer: The Lightning trainer.
         loaders: A data loader, or several.
 
     """
-    module, log, samples = trainer.lightning_module, _Log(), 0
-    combined = loaders if isinstance(loaders, CombinedLoader) else CombinedLoader(loaders)
-    step_arguments = len(inspect.signature(module.validation_step).parameters)
-    with replace_method(module, "log", log.add):
-        module.on_validation_epoch_start()
-        for number, loader in enumerate(combined.flattened):
-            log.suffix = f"_{number}" if len(combined.flattened) > 1 else ""
-            limit = trainer.limit_val_batches
-            if isinstance(limit, float):
-                limit = max(1, int(limit * len(loader))) if limit < 1 else None
-            for index, batch in enumerate(loader):
-                if index == limit:
-                    break
-                batch = trainer.precision_plugin.convert_input(batch)
-                batch = module._on_before_batch_transfer(batch, number)
-                batch = module._apply_batch_transfer_handler(batch, dataloader_idx=number)
-                log.batch_size = count_samples(batch) or 1
-                samples += log.batch_size
-                with trainer.precision_plugin.val_step_context():
-                    module.validation_step(*(batch, index, number)[:step_arguments])
-        log.suffix, log.batch_size = "", 1
-        module.on_validation_epoch_end()
-    return log.summarize(), samples
+    epoch_loop = trainer.fit_loop.epoch_loop
+    fit_loop = epoch_loop.val_loop
+    loop = type(fit_loop)(
+        trainer, fit_loop._trainer_fn, fit_loop._stage, verbose=False, inference_mode=False
+    )
+    loop._data_source.instance = loaders
+    logged: dict[str, Any] = {}
+    connector = type(trainer._logger_connector)(trainer)
+    connector._callback_metrics = ChainMap(logged, trainer._logger_connector._callback_metrics)
+    connector.log_metrics = _do_nothing
+    state = copy.copy(trainer.state)
+    state.stage = fit_loop._stage
+    batch_sizes: list[int] = []
+    counter = import_lightning(trainer, "callbacks").Callback()
+    counter.on_validation_batch_start = lambda _, __, batch, *___: batch_sizes.append(
+        count_samples(batch) or 1
+    )
+    schedulers = [config.scheduler for config in trainer.lr_scheduler_configs]
+    with (
+        undo_changes(trainer.lightning_module, *trainer.optimizers, *schedulers),
+        replace_attributes(trainer, **_list_scalars(trainer)),  # such as should_stop
+        replace_attributes(
+            trainer,
+            state=state,
+            callbacks=[counter],
+            profiler=import_lightning(trainer, "profilers").PassThroughProfiler(),
+            _logger_connector=connector,
+        ),
+        replace_attributes(epoch_loop, val_loop=loop),
+        # Every rank measures all samples, so that no metric depends on the number of ranks.
+        replace_attributes(trainer._accelerator_connector, use_distributed_sampler=False),
+    ):
+        loop.run()
+    return _name_columns(logged), sum(batch_sizes)
 
 
-class _Log:
-    """Replaces `LightningModule.log`, so that the trainer's own metrics stay as they are."""
+def _name_columns(logged: dict[str, Any]) -> dict[str, Any]:
+    """Drops the copies that Lightning makes of a value that is logged both by step and by epoch."""
+    forks = {name: re.sub(r"_(step|epoch)(?=/dataloader_idx_\d+$|$)", "", name) for name in logged}
+    return {
+        name.replace("/dataloader_idx_", "_"): value
+        for name, value in logged.items()
+        if forks[name] == name or forks[name] not in logged
+    }
 
-    def __init__(self) -> None:
-        self.suffix, self.batch_size = "", 1
-        self._values: dict[str, list[tuple[Any, int]]] = defaultdict(list)
-        self._reductions: dict[str, str] = {}
-        self._objects: dict[str, Any] = {}  # of torchmetrics
 
-    def add(self, name: str, value: Any, *_: Any, **options: Any) -> None:
-        name += self.suffix
-        if isinstance(value, torch.nn.Module):
-            self._objects[name] = value
-            return
-        self._values[name].append((value, options.get("batch_size") or self.batch_size))
-        reduction = options.get("reduce_fx", "mean")
-        self._reductions[name] = getattr(reduction, "__name__", reduction)
-
-    def summarize(self) -> dict[str, float]:
-        metrics = {name: float(metric.compute()) for name, metric in self._objects.items()}
-        for metric in self._objects.values():
-            metric.reset()
-        others: Mapping[str, Callable[..., float]] = {"sum": sum, "max": max, "min": min}
-        for name, pairs in self._values.items():
-            if reduce := others.get(self._reductions[name]):
-                metrics[name] = reduce(float(x) for x, _ in pairs)
-            else:
-                metrics[name] = sum(float(x) * n for x, n in pairs) / sum(n for _, n in pairs)
-        return metrics
+def _do_nothing(*_: Any, **__: Any) -> None:
+    pass
 
 
 @contextmanager
-def replace_method(owner: Any, name: str, function: Callable[..., Any]) -> Iterator[None]:
-    """Gives an object another method for a while.
+def replace_attributes(owner: Any, /, **values: Any) -> Iterator[None]:
+    """Gives an object other attributes or methods for a while.
 
     Args:
         owner: The object.
-        name: The name of the method.
-        function: What is called in its place, without the object.
+        **values: The replacements, by name. A function is called without the object.
 
     """
-    vars(owner)[name] = function
+    attributes = vars(owner)
+    own = {name: attributes[name] for name in values if name in attributes}
+    attributes.update(values)
     try:
         yield
     finally:
-        del vars(owner)[name]
+        for name in values:
+            attributes.pop(name, None)
+        attributes.update(own)
 
 
 def count_samples(batch: Any) -> int:

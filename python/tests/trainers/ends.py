@@ -1,7 +1,10 @@
 """A script that saves its model after its loop. `problem.args` sets its length and habits."""
 
 import itertools
+import signal
+import sys
 import time
+from pathlib import Path
 
 import torch
 from torch.distributed.algorithms._checkpoint.checkpoint_wrapper import checkpoint_wrapper
@@ -54,10 +57,15 @@ def compute_loss():
 
 
 run.attach(model, optimizer, evaluate=lambda: {"loss": compute_loss()})
-lengths = run.args.get("lengths")
+lengths, interruption = run.args.get("lengths"), run.args.get("interruption")
+if interruption == "signal":
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
 for step in range(lengths[run.client]) if lengths else itertools.count():
-    if step % 7 == 0 and not lengths and run.over:  # only between epochs
+    if step % 7 == 0 and run.args.get("watches", not lengths) and run.over:  # between epochs
         break
+    if interruption and (run.client, step) == (1, 6) and not Path("interrupted").exists():
+        Path("interrupted").touch()
+        signal.raise_signal(signal.SIGTERM) if interruption == "signal" else sys.exit(0)
     loss = compute_loss()
     run.log(loss, len(x))
     optimizer.zero_grad()

@@ -1,0 +1,140 @@
+"""The callbacks report what their libraries report, and leave the training as it was."""
+
+import importlib
+
+import pytest
+
+torch = pytest.importorskip("torch")
+
+from torch.utils.data import DataLoader
+
+from weir import validation, validation040
+
+ROWS = torch.linspace(-1, 1, 20).reshape(10, 2)
+
+
+def fit(package, folder, validate):
+    """Trains three epochs, and calls `validate` in the midst of every step."""
+    pl, torchmetrics = importlib.import_module(package), importlib.import_module("torchmetrics")
+
+    class Net(pl.LightningModule):
+        def __init__(self):
+            super().__init__()
+            torch.manual_seed(0)
+            self.layer, self.automatic_optimization = torch.nn.Linear(2, 1), False
+            self.history, self.scale, self.seen = {"losses": []}, 0.0, torchmetrics.SumMetric()
+
+        def configure_optimizers(self):
+            optimizer = torch.optim.SGD(self.parameters(), 0.1)
+            optimizer.register_step_post_hook(lambda *_: validate(self.trainer))
+            return [optimizer], [torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.5)]
+
+        def training_step(self, x):
+            self.optimizers().zero_grad()
+            self.manual_backward(loss := (self.layer(x) - 1).square().mean())
+            self.seen.update(len(x))
+            self.optimizers().step()
+            self.log("train_loss", loss, on_epoch=True)
+
+        def on_validation_start(self):
+            self.scale = self.layer.bias.item()
+
+        def validation_step(self, x, _, dataloader_idx):
+            self.seen.update(len(x))
+            self.log("val_loss", self.layer(x).square().mean(), on_step=True, logger=False)
+            self.log("scaled", self.scale * x.mean())
+
+        def on_validation_epoch_end(self):
+            self.history["losses"].append(self.scale)
+            self.log("scale", self.scale)
+            if self.trainer.state.fn == "fit" and not self.trainer.sanity_checking:
+                self.lr_schedulers().step()
+
+    stopper = pl.callbacks.EarlyStopping("scale", patience=3, check_on_train_epoch_end=False)
+    options = {"enable_checkpointing": False, "enable_progress_bar": False, "accelerator": "cpu"}
+    logger = pl.loggers.CSVLogger(folder, version=0)
+    trainer = pl.Trainer(max_epochs=3, callbacks=[stopper], logger=logger, **options)
+    net, loaders = Net(), [DataLoader(ROWS, 4), DataLoader(ROWS[:3], 2)]
+    trainer.fit(net, DataLoader(ROWS, 5), loaders)
+    state = {
+        "model": [p.tolist() for p in net.parameters()],
+        "rate": trainer.optimizers[0].param_groups[0]["lr"],
+        "own": (net.history, net.scale, net.seen.compute().item(), stopper.wait_count),
+        "log": (folder / "lightning_logs/version_0/metrics.csv").read_text(),
+    }
+    trainer.validate(net, loaders, verbose=False)
+    return state, {name: value.item() for name, value in trainer.callback_metrics.items()}
+
+
+@pytest.mark.filterwarnings("ignore")
+@pytest.mark.parametrize("package", validation.LIGHTNING_PACKAGES)
+def test_lightning(package, tmp_path):
+    pytest.importorskip(package)
+    results = []
+
+    def validate(trainer):
+        loaders = validation.find_validation_data(trainer)
+        results.append(validation.validate_lightning(trainer, loaders))
+
+    state, own = fit(package, tmp_path / "with", validate)
+    assert state == fit(package, tmp_path / "without", lambda _: None)[0]
+    expected = {"scale": own["scale"]}
+    for i in range(2):
+        expected[f"val_loss_{i}"] = own[f"val_loss_epoch/dataloader_idx_{i}"]
+        expected[f"scaled_{i}"] = own[f"scaled/dataloader_idx_{i}"]
+    assert len(results) == 6 and results[-1] == (pytest.approx(expected), 13)
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_lightning_in_a_run_of_040(tmp_path):
+    pytest.importorskip("lightning")
+    results = []
+
+    def validate(trainer):
+        loaders = validation.find_validation_data(trainer)
+        results.append(validation040.validate_lightning(trainer, loaders))
+
+    state, _ = fit("lightning.pytorch", tmp_path, validate)
+    assert state["rate"] == 0.1 / 2 ** (3 + 6)
+    assert results[-1][0].keys() == {"val_loss_0", "val_loss_1", "scaled_0", "scaled_1", "scale"}
+
+
+@pytest.mark.parametrize("has_names", [False, True])
+def test_transformers(tmp_path, has_names):
+    transformers = pytest.importorskip("transformers")
+    sizes = {"d_model": 8, "d_kv": 4, "d_ff": 8, "num_layers": 1, "num_heads": 2}
+    config = transformers.T5Config(
+        vocab_size=8, decoder_start_token_id=0, eos_token_id=None, **sizes
+    )
+    rows = [{"input_ids": [2 + i] * 4, "labels": [2] * 4} for i in range(3)]
+
+    class Counting(transformers.Seq2SeqTrainer):
+        def evaluate(self, *args, **named):
+            self.calls += 1
+            return super().evaluate(*args, **named)
+
+    arguments = transformers.Seq2SeqTrainingArguments(
+        tmp_path,
+        predict_with_generate=True,
+        generation_max_length=25,
+        metric_for_best_model="loss",
+        report_to=[],
+        use_cpu=True,
+    )
+    trainer = Counting(
+        transformers.T5ForConditionalGeneration(config),
+        arguments,
+        eval_dataset={"a": rows, "b": rows[:2]} if has_names else rows,
+        compute_metrics=lambda p: {"length": p.predictions.shape[1]},
+        callbacks=[stopper := transformers.EarlyStoppingCallback()],
+    )
+    trainer.calls, trainer.state.best_metric = 0, 0.0
+    metrics, samples = validation.validate_transformers(trainer)
+    assert (trainer.calls, trainer.state.log_history) == (0, [])
+    assert stopper.early_stopping_patience_counter == 0
+    own = trainer.evaluate()
+    prefixes = ["a_", "b_"] if has_names else [""]
+    assert metrics == {p + n: own[f"eval_{p}{n}"] for p in prefixes for n in ("loss", "length")}
+    assert metrics[prefixes[0] + "length"] == 25 and samples == (5 if has_names else 3)
+    old, old_samples = validation040.validate_transformers(trainer)
+    assert (old.keys(), old_samples) == (metrics.keys(), samples)
