@@ -14,7 +14,8 @@ from concurrent.futures import ThreadPoolExecutor
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from conformance import matrix
+from conformance import endings, matrix
+from conformance.endings import EndingCell
 from conformance.matrix import Cell
 from conformance.runner import Result, start_runner
 
@@ -26,7 +27,8 @@ def parse_arguments() -> argparse.Namespace:
         "cells",
         nargs="*",
         metavar="CELL",
-        help=f"a name, {'/'.join(Cell._fields).upper()}, or a pattern such as 'gan/*/join/*'",
+        help=f"a name, {'/'.join(Cell._fields).upper()}, "
+        f"ending/{'/'.join(EndingCell._fields).upper()}, or a pattern such as 'gan/*/join/*'",
     )
     parser.add_argument("--all", action="store_true", help="run the full matrix")
     parser.add_argument("--seed", type=int, default=1, help="of the choice of cells (default: 1)")
@@ -37,12 +39,17 @@ def parse_arguments() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def select_cells(arguments: argparse.Namespace) -> list[Cell]:
+def select_cells(arguments: argparse.Namespace) -> list[Cell | EndingCell]:
     """Returns the cells to run. Whole names may be of any valid cells, also outside the matrix."""
-    if arguments.cells and all(map(matrix.is_valid, arguments.cells)):
-        return list(dict.fromkeys(map(Cell.parse, arguments.cells)))
-    cells = (matrix.all_cells if arguments.all else matrix.pairwise_cells)(arguments.seed)
-    selected: list[Cell] = []
+    named: dict[str, Cell | EndingCell] = {str(cell): cell for cell in endings.all_cells()}
+    named |= {name: Cell.parse(name) for name in arguments.cells if matrix.is_valid(name)}
+    if arguments.cells and all(name in named for name in arguments.cells):
+        return list(dict.fromkeys(named[name] for name in arguments.cells))
+    cells: list[Cell | EndingCell] = [
+        *(endings.all_cells if arguments.all else endings.short_cells)(),
+        *(matrix.all_cells if arguments.all else matrix.pairwise_cells)(arguments.seed),
+    ]
+    selected: list[Cell | EndingCell] = []
     for name in arguments.cells:
         found = [cell for cell in cells if fnmatchcase(str(cell), name)]
         if not found:
@@ -71,7 +78,7 @@ def main() -> None:
     with start_runner(find_binary(), cells) as runner, ThreadPoolExecutor(arguments.jobs) as pool:
         root = Path(tempfile.mkdtemp(prefix="weir-conformance-"))
 
-        def run(cell: Cell) -> Result:
+        def run(cell: Cell | EndingCell) -> Result:
             folder = root / "-".join(cell)
             result = runner.run(cell, folder)
             if result.verdict != "wrong":

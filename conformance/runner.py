@@ -9,16 +9,20 @@ import re
 import subprocess
 import sys
 import tempfile
+import threading
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
+from conformance.endings import EndingCell
 from conformance.matrix import Cell
 from conformance.models import module_of
+from conformance.service import Service
 
 CELL_TIMEOUT = 300
 """Seconds after which a run or its oracle hangs. A cell takes about one."""
 
+_ABSENCE_WARNING = re.compile(r".*(forgot client|absen|has ended before|trains again).*")
 _HERE = Path(__file__).resolve().parent
 
 
@@ -29,46 +33,73 @@ class Result(NamedTuple):
     detail: str
 
 
-def _libraries(cell: Cell) -> list[str]:
+def _libraries(cell: Cell | EndingCell) -> list[str]:
     """Returns the modules that are worth importing before the fork."""
+    of_api = {"hf": ["transformers.trainer"], "lightning": ["lightning"]}.get(cell.api, [])
+    if isinstance(cell, EndingCell):
+        return ["conformance.models.with_bert", "torch._dynamo", *of_api]
     module = module_of(cell.model)
     libraries = ["safetensors.numpy", module]
     if module.endswith(("torch", "keras")):
         libraries.append("torch._dynamo")  # the first optimiser imports it
     if cell.model == "lora":
         libraries.append("peft")
-    return libraries + {"hf": ["transformers.trainer"], "lightning": ["lightning"]}.get(
-        cell.api, []
-    )
+    return libraries + of_api
 
 
 class Runner:
     """Runs cells, from any number of threads."""
 
-    def __init__(self, binary: str, launcher: list[str], environment: dict[str, str]) -> None:
+    def __init__(
+        self, binary: str, launcher: list[str], environment: dict[str, str], service: Service
+    ) -> None:
         self._binary, self._launcher, self._environment = binary, launcher, environment
+        self._service, self._service_lock = service, threading.Lock()
 
-    def run(self, cell: Cell, folder: Path) -> Result:
+    def run(self, cell: Cell | EndingCell, folder: Path) -> Result:
         """Runs a cell in a new folder."""
         folder.mkdir(parents=True)
-        (folder / "cell.yaml").write_text(json.dumps(cell.config(self._launcher), indent=1))
-        command = [self._binary, cell.command, "cell.yaml", "--out=run", "--quiet"]
-        if cell.command == "up":
-            command += ["--coordinators=1", "--workers=2"]
         try:
-            run = self._call(command, folder)
-            if run.returncode != 0:
-                message = run.stderr.strip()
-                named = cell.refusal and re.search(cell.refusal, message)
-                return Result("refused" if named else "wrong", f"weir ended with: {message}")
-            oracle = self._call([*self._launcher, "conformance.oracle", str(cell), "run"], folder)
+            if isinstance(cell, EndingCell):
+                return self._run_ending(cell, folder)
+            return self._run_model(cell, folder)
         except subprocess.TimeoutExpired:
             return Result("wrong", f"no result after {CELL_TIMEOUT} s")
-        if oracle.returncode != 0:
-            return Result("wrong", f"weir ended with status 0: {oracle.stdout or oracle.stderr}")
-        if cell.refusal:
+
+    def _run_model(self, cell: Cell, folder: Path) -> Result:
+        run = self._train(cell.command, cell.config(self._launcher), folder)
+        if run.returncode != 0:
+            message = run.stderr.strip()
+            named = cell.refusal and re.search(cell.refusal, message)
+            return Result("refused" if named else "wrong", f"weir ended with: {message}")
+        result = self._judge("conformance.oracle", str(cell), folder)
+        if cell.refusal and result.verdict == "right":
             return Result("wrong", "weir ended with status 0, but REFUSALS expects a refusal")
-        return Result("right", oracle.stderr.strip().rpartition("\n")[2])
+        return result
+
+    def _run_ending(self, cell: EndingCell, folder: Path) -> Result:
+        run = self._train(cell.command, cell.config(self._launcher, folder), folder)
+        if run.returncode != 0:
+            return Result("wrong", f"weir ended with: {run.stderr.strip()}")
+        if absence := _ABSENCE_WARNING.search(run.stderr):
+            return Result("wrong", f"a normal end has caused a warning: {absence[0]}")
+        return self._judge("conformance.ending_oracle", str(cell), folder)
+
+    def _train(
+        self, command: str, config: dict[str, Any], folder: Path
+    ) -> subprocess.CompletedProcess[str]:
+        (folder / "cell.yaml").write_text(json.dumps(config, indent=1))
+        if command == "service":
+            with self._service_lock:
+                return self._service.train(folder)
+        flags = ["--coordinators=1", "--workers=2"] if command == "up" else []
+        return self._call([self._binary, command, "cell.yaml", "--out=run", "-q", *flags], folder)
+
+    def _judge(self, oracle: str, name: str, folder: Path) -> Result:
+        verdict = self._call([*self._launcher, oracle, name, "run"], folder)
+        if verdict.returncode != 0:
+            return Result("wrong", f"weir ended with status 0: {verdict.stdout or verdict.stderr}")
+        return Result("right", verdict.stderr.strip().rpartition("\n")[2])
 
     def _call(self, command: list[str], folder: Path) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
@@ -83,9 +114,9 @@ class Runner:
 
 
 @contextlib.contextmanager
-def start_runner(binary: str, cells: list[Cell]) -> Iterator[Runner]:
-    """Starts a fork server with the libraries that the cells need."""
-    with tempfile.TemporaryDirectory(prefix="weir-") as scratch:
+def start_runner(binary: str, cells: list[Cell | EndingCell]) -> Iterator[Runner]:
+    """Starts a fork server with the libraries that the cells need, and a service if any does."""
+    with tempfile.TemporaryDirectory(prefix="weir-") as scratch, contextlib.ExitStack() as stack:
         paths = [
             str(_HERE.parent),
             *filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep)),
@@ -115,7 +146,11 @@ def start_runner(binary: str, cells: list[Cell]) -> Iterator[Runner]:
             stdout=subprocess.PIPE,
         ) as server:
             assert server.stdout is not None
+            service = Service(binary, Path(scratch), environment, CELL_TIMEOUT)
+            stack.enter_context(service)
+            if any(cell.command == "service" for cell in cells):
+                service.start()
             if b"ready\n" not in server.stdout:
                 sys.exit("a library cannot be imported: run .ci/run --install conform")
             launcher = [sys.executable, "-IS", str(_HERE / "launch.py"), address]
-            yield Runner(binary, launcher, environment)
+            yield Runner(binary, launcher, environment, service)
