@@ -2,7 +2,7 @@
 //
 // A run keeps the behaviours of the release that began it. Code asks for a behaviour by name, with
 // Has; only this table and the readers of stored formats know the numbers. The Python package has
-// its part of the table in python/weir/semantics.py.
+// its part of the table in python/weir/_protocol/semantics.py.
 package semantics
 
 // The semantics version of each release. Stored files carry these numbers. No release used 1 or 2.

@@ -17,10 +17,10 @@ sys.path[:0] = [str(Path(__file__).parent), str(Path(__file__).parent / "trainer
 from host import Host
 
 import weir
-from weir import notices
+from weir._protocol import notices
+from weir._protocol.session import Session
+from weir._protocol.wire import Wire
 from weir.running import _memory
-from weir.session import Session
-from weir.wire import Wire
 
 
 @pytest.fixture(autouse=True)

@@ -7,7 +7,7 @@ import pytest
 from admm import Share
 
 import weir
-from weir.arrays import match_statistics
+from weir._protocol.array_model import match_statistics
 
 
 class Mean(weir.Trainer):

@@ -10,10 +10,10 @@ torch = pytest.importorskip("torch")
 from torch import nn
 
 import weir
-from weir import notices, semantics
-from weir.notices import UnsupportedError
+from weir._protocol import notices, semantics
+from weir._protocol.notices import UnsupportedError
+from weir._protocol.trainer_runner import Worker
 from weir.testing import assert_pure
-from weir.worker import Worker
 
 X = torch.randn(16, 4, generator=torch.Generator().manual_seed(0)) + 3
 

@@ -12,9 +12,9 @@ torch = pytest.importorskip("torch")
 from joins_habits import train
 
 import weir
-from weir import notices
-from weir.losses import Losses
-from weir.optimizers import Schedule
+from weir._protocol import notices
+from weir._script.losses import Losses
+from weir._script.optimizers import Schedule
 from weir.running import binary
 
 SCRIPT = Path(__file__).parent / "trainers/joins_habits.py"

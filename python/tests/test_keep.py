@@ -13,10 +13,10 @@ from sites import SCRIPTS, run_weir
 from torch.utils.data import DataLoader, DistributedSampler
 
 import weir
-from weir.binding import Module
-from weir.kept import Kept, record_first_round
-from weir.notices import UnsupportedError, take_warning
-from weir.ranks import Ranks
+from weir._protocol.notices import UnsupportedError, take_warning
+from weir._script.training_state import Kept, record_first_round
+from weir._torch.binding import Module
+from weir._torch.ranks import Ranks
 
 
 def test_a_killed_simulation_resumes_with_the_same_model(tmp_path):

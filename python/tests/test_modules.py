@@ -9,8 +9,8 @@ from digits import Digits
 from torch import nn
 
 import weir
-from weir.modules import Module
-from weir.state import decode
+from weir._protocol.state_codec import decode
+from weir._torch.torch_model import Module
 from weir.testing import _Process
 
 

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 import weir
-from weir.noise import NoiseGuard
+from weir._torch.opacus_noise import NoiseGuard
 from weir.running import binary
 
 pytest.importorskip("opacus")

@@ -10,10 +10,10 @@ from torch.distributed.fsdp import FullyShardedDataParallel, fully_shard
 from torch.distributed.tensor.parallel import ColwiseParallel, parallelize_module
 from torch.testing._internal.distributed import fake_pg  # noqa: F401 (registers the backend)
 
-from weir import ranks
-from weir.binding import Module
-from weir.notices import UnsupportedError
-from weir.parallel import find_parts, require_data_parallelism
+from weir._protocol.notices import UnsupportedError
+from weir._torch import ranks
+from weir._torch.binding import Module
+from weir._torch.parallel import find_parts, require_data_parallelism
 
 
 @pytest.fixture

@@ -11,9 +11,9 @@ import numpy as np
 import pytest
 
 import weir
-from weir.notices import UnsupportedError
+from weir._protocol.notices import UnsupportedError
+from weir._protocol.trainer_runner import Worker
 from weir.running import binary
-from weir.worker import Worker
 
 pytest.importorskip("torch")
 

@@ -13,7 +13,7 @@ import numpy as np
 import pytest
 
 import weir
-from weir.wire import Wire
+from weir._protocol.wire import Wire
 
 HERE = Path(__file__).parent
 

@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 
 import weir
-from weir import semantics
-from weir.layout import Layout
+from weir._protocol import semantics
+from weir._protocol.layout import Layout
 from weir.rules import Combiner
 from weir.running import _memory
 

@@ -9,7 +9,7 @@ pytest.importorskip("lightning")
 import torch
 
 import weir.lightning
-from weir.stages import will_train_again
+from weir._script.stages import will_train_again
 
 LIBRARY = """
 class Trainer:

@@ -1,11 +1,11 @@
 import numpy as np
 import pytest
 
-from weir import state
+from weir._protocol import state_codec
 
 
 def there_and_back(value):
-    return state.decode(bytearray(state.encode(value)))
+    return state_codec.decode(bytearray(state_codec.encode(value)))
 
 
 def test_arrays_keep_their_bits():
@@ -39,9 +39,9 @@ def test_numpy_numbers_become_python_numbers():
 
 def test_other_objects_are_named():
     with pytest.raises(TypeError, match=r"client.state\['a'\]\[1\] is a set: a state holds arrays"):
-        state.encode({"a": [1, set()]})
+        state_codec.encode({"a": [1, set()]})
     with pytest.raises(TypeError, match="keys are strings or integers"):
-        state.encode({(1, 2): 3})
+        state_codec.encode({(1, 2): 3})
 
 
 def test_torch_optimiser():

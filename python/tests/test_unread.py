@@ -6,8 +6,9 @@ import pickle
 
 import pytest
 
-from weir import Round, notices
-from weir.unread import UnreadKeys
+from weir import Round
+from weir._protocol import notices
+from weir._protocol.unread_keys import UnreadKeys
 
 KEYS = ["local.lr", "local.batch", "local.epochs", "local.schedule"]
 

@@ -8,7 +8,7 @@ torch = pytest.importorskip("torch")
 
 from torch.utils.data import DataLoader
 
-from weir import validation, validation040
+from weir._script import validation, validation040
 
 ROWS = torch.linspace(-1, 1, 20).reshape(10, 2)
 

@@ -10,6 +10,10 @@ trainer in this process, under a debugger or in a notebook.
 An existing training script can join a run with `weir.join()` and keep its own training loop.
 """
 
+import sys as _sys
+import typing as _typing
+
+from weir import _moved
 from weir.cycle import Cycle
 from weir.joined import Joined, join
 from weir.partition import split
@@ -43,3 +47,7 @@ __all__ = [
     "split",
     "train_private",
 ]
+
+_sys.meta_path.append(_moved.MovedModules())
+if not _typing.TYPE_CHECKING:  # a type checker would accept every misspelt name
+    __getattr__ = _moved.import_attribute

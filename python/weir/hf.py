@@ -12,12 +12,13 @@ import torch
 import transformers
 from transformers.trainer_pt_utils import find_batch_size
 
-from weir import semantics, validation, validation040
-from weir.callbacks import add_default_evaluation, should_finish
+from weir._protocol import semantics
+from weir._protocol.notices import UnsupportedError, warn
+from weir._script import validation, validation040
+from weir._script.callbacks import add_default_evaluation, should_finish
+from weir._torch.parallel import DEEPSPEED, SUPPORTED
 from weir.cycle import Cycle
 from weir.joined import Joined, size
-from weir.notices import UnsupportedError, warn
-from weir.parallel import DEEPSPEED, SUPPORTED
 
 
 class Callback(transformers.TrainerCallback):

@@ -9,8 +9,8 @@ from collections.abc import Callable, Mapping, Sequence
 from types import TracebackType
 from typing import Any, Literal, NoReturn
 
-from weir import semantics
-from weir.connection import (
+from weir._protocol import semantics
+from weir._protocol.connection import (
     Connection,
     Handler,
     check_round_metrics,
@@ -18,8 +18,7 @@ from weir.connection import (
     explain_error,
     stated_size,
 )
-from weir.ending import Ending, ExitStatus
-from weir.launch import (
+from weir._protocol.launch import (
     MEMORY,
     Launch,
     find_process_group,
@@ -28,18 +27,18 @@ from weir.launch import (
     refuse,
     report_failure,
     report_refusal,
+    start_process,
 )
-from weir.losses import Losses
-from weir.noise import NoiseGuard
-from weir.notices import UnsupportedError, warn
-from weir.ranks import Group, Ranks, is_communication_error
-from weir.release020 import NarrowLosses
-from weir.running import start_process
-from weir.seeds import seed_everything
+from weir._protocol.notices import UnsupportedError, warn
+from weir._protocol.seeds import seed_everything
+from weir._protocol.unread_keys import UnreadKeys
+from weir._protocol.wire import Wire
+from weir._script.ending import Ending, ExitStatus
+from weir._script.losses import Losses, NarrowLosses
+from weir._script.watchdog import Watchdog
+from weir._torch.opacus_noise import NoiseGuard
+from weir._torch.ranks import Group, Ranks, is_communication_error
 from weir.trainer import Report
-from weir.unread import UnreadKeys
-from weir.watchdog import Watchdog
-from weir.wire import Wire
 
 Metrics = Mapping[str, float | None]
 
@@ -199,7 +198,7 @@ class Joined:
         """
         import torch
 
-        from weir.optimizers import Optimizers, Schedule, unwrap_optimizer
+        from weir._script.optimizers import Optimizers, Schedule, unwrap_optimizer
 
         given = optimizer if isinstance(optimizer, list | tuple) else [optimizer]
         optimizers = [unwrap_optimizer(o) for o in given]
@@ -227,7 +226,7 @@ class Joined:
         double = any(p.dtype == torch.float64 for p in model.parameters() if p.requires_grad)
         self._module = self._bind_module(model, "float64" if double else "float32", statistics)
         if keep is not None:
-            from weir.kept import Kept
+            from weir._script.training_state import Kept
 
             self._kept = Kept(self._ranks, self._module, optimizers, keep)
         own: dict[str, Any] = {"unweighted": True} if samples is None else {"own": self._weight}
@@ -369,7 +368,7 @@ class Joined:
 
     def _join_ranks(self, model: Any) -> None:
         """Makes one client of all ranks, if this process is one of several or has shards."""
-        from weir.parallel import is_distributed, require_data_parallelism
+        from weir._torch.parallel import is_distributed, require_data_parallelism
 
         distributed = find_process_group()
         if distributed is None:
@@ -400,26 +399,26 @@ class Joined:
             self._watchdog.watch_store(group.store)
 
     def _bind_module(self, model: Any, dtype: str, statistics: Sequence[str]) -> Any:
-        from weir.binding import Module
+        from weir._torch.binding import Module
 
         arguments: Any = self._unwrap(model), "mean", dtype
         options: dict[str, Any] = {"statistics": statistics, "rules": self._rules, "resets": False}
         if not isinstance(self._ranks, Group):
             return Module(*arguments, stored=self._start_tensors, **options)
-        from weir.distributed import DistributedModule
+        from weir._torch.distributed import DistributedModule
 
         return DistributedModule(self._ranks, *arguments, stored=self._start_tensors, **options)
 
     def _prepare_overlap(self) -> None:
-        from weir.overlap import Overlap
+        from weir._script.overlap import Overlap
 
         self._overlap = Overlap(self._ranks, self._module, self._local)
         if self._kept is not None:
             self._kept.add(self._overlap)
 
     def _unwrap(self, model: Any) -> Any:
-        from weir.parallel import unwrap
-        from weir.tensors import bare
+        from weir._torch.parallel import unwrap
+        from weir._torch.tensors import bare
 
         return unwrap(model) if self._rules in semantics.TRACKED_TENSORS else bare(model)
 
@@ -559,7 +558,7 @@ class Joined:
         self._connection.send_report(message["slot"], Report(None, 0), b"", last=True)
 
     def _load_final_model(self, message: dict[str, Any], _: bytearray) -> None:
-        from weir.pretrained import export_model, find_exportable
+        from weir._torch.pretrained import export_model, find_exportable
 
         self._slot = message["slot"]
         self._ending.hold_final_model(
@@ -599,7 +598,7 @@ class Joined:
 
     def _warn_if_restarted(self, round: int) -> None:
         """Warns, in a process's first round, if an earlier process had state that is now lost."""
-        from weir.kept import record_first_round
+        from weir._script.training_state import record_first_round
 
         if record_first_round(round) < round:
             warn(

@@ -12,19 +12,20 @@ from typing import Any
 
 import torch
 
-from weir import semantics, validation, validation040
-from weir.callbacks import add_default_evaluation, should_finish
-from weir.cycle import Cycle
-from weir.joined import Joined, size
-from weir.notices import UnsupportedError, warn
-from weir.parallel import DEEPSPEED
-from weir.validation import (
+from weir._protocol import semantics
+from weir._protocol.notices import UnsupportedError, warn
+from weir._script import validation, validation040
+from weir._script.callbacks import add_default_evaluation, should_finish
+from weir._script.validation import (
     LIGHTNING_PACKAGES,
     count_samples,
     find_validation_data,
     import_lightning,
     replace_attributes,
 )
+from weir._torch.parallel import DEEPSPEED
+from weir.cycle import Cycle
+from weir.joined import Joined, size
 
 
 def _choose_package() -> str:

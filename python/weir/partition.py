@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from weir.running import binary
+from weir._protocol.launch import binary
 
 
 def split(

@@ -21,8 +21,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from weir.noise import randomize_torch
-from weir.notices import UnsupportedError, warn
+from weir._protocol.notices import UnsupportedError, warn
+from weir._torch.opacus_noise import randomize_torch
 from weir.trainer import Client, Report, Round, Trainer
 
 RandomBytes = Callable[[int], bytes]
@@ -383,7 +383,7 @@ def _check_trainer(trainer: Trainer) -> None:
     is_distributed = distributed.is_available() and distributed.is_initialized()
     if is_distributed and distributed.get_world_size() > 1:
         raise UnsupportedError(f"{_KIND} does not support several ranks: train in one process")
-    from weir.modules import modes
+    from weir._torch.torch_model import modes
 
     _check_layers(trainer.model, dict(modes(trainer.model)))
 

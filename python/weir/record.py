@@ -5,6 +5,9 @@ from __future__ import annotations
 import csv
 import json
 import os
+import subprocess
+import tempfile
+import warnings
 from collections.abc import Iterator
 from dataclasses import dataclass
 from html import escape
@@ -14,7 +17,8 @@ from typing import Any, Literal
 import numpy as np
 from numpy.typing import NDArray
 
-from weir.state import decode
+from weir._protocol.launch import binary
+from weir._protocol.state_codec import decode
 from weir.trainer import Client
 
 Table = Literal["versions", "updates", "clients"]
@@ -161,9 +165,7 @@ class Record:
             ValueError: If the table lacks a column of the model, or has an invalid value.
 
         """
-        from weir.predictions import apply_model
-
-        return apply_model(self._model_path(which), table, missing)
+        return _apply_model(self._model_path(which), table, missing)
 
     def to_pandas(self, table: Table = "versions") -> Any:
         """Returns a table as a pandas DataFrame.
@@ -340,3 +342,49 @@ def _parse_column(name: str, cells: tuple[str, ...]) -> NDArray[Any]:
         return np.array([int(c) for c in cells], dtype=np.int64)
     except ValueError:
         return np.array([float(c or "nan") for c in cells])
+
+
+def _apply_model(model: Path, table: Any, missing: str | None) -> dict[str, NDArray[Any]]:
+    """Applies a built-in model through `weir apply`, so that tables are read as in training."""
+    is_file = isinstance(table, (str, os.PathLike))
+    with tempfile.TemporaryDirectory() as folder:
+        path = table if is_file else _write_frame(table, Path(folder) / "table.jsonl")
+        options = ["--json", *(["--set", f"problem.missing={missing}"] if missing else [])]
+        if not is_file:
+            options += ["--set", 'problem.sheet=""']
+        command = [binary(), "apply", *options, "--", model, path]
+        done = subprocess.run(command, capture_output=True, encoding="utf-8", check=False)
+    messages = done.stderr if is_file else done.stderr.replace(str(path), "the table")
+    if done.returncode != 0:
+        raise ValueError(messages.strip().removeprefix("weir: "))
+    for line in messages.splitlines():
+        warnings.warn(line.removeprefix("weir: warning: "), stacklevel=3)
+    return _to_arrays(json.loads(done.stdout))
+
+
+def _write_frame(frame: Any, path: Path) -> Path:
+    """Writes a DataFrame with a row number, without which a row of missing values would vanish."""
+    if not hasattr(frame, "columns"):
+        raise TypeError(f"the table is a {type(frame).__name__}: must be a path or a DataFrame")
+    columns = {str(name): frame[name].to_list() for name in frame.columns}
+    with path.open("w", encoding="utf-8") as file:
+        for row in range(len(frame)):
+            cells = {name: values[row] for name, values in columns.items()}
+            print(json.dumps({**cells, "weir row": row}, default=_format_cell), file=file)
+    return path
+
+
+def _format_cell(value: object) -> str:
+    return "" if str(value) in ("<NA>", "NaT") else str(value).removesuffix(" 00:00:00")
+
+
+def _to_arrays(result: dict[str, Any]) -> dict[str, NDArray[Any]]:
+    if "classes" not in result:
+        return {"prediction": np.array(result["prediction"], dtype=np.float64)}
+    count = len(result["classes"])
+    rows = [row or [np.nan] * count for row in result.get("probabilities", [])]
+    return {
+        "prediction": np.array(result["prediction"], dtype=object),
+        "classes": np.array(result["classes"], dtype=object),
+        "probabilities": np.array(rows, dtype=np.float64).reshape(-1, count),
+    }

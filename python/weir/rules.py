@@ -15,10 +15,10 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from weir import semantics, state
-from weir.layout import Layout, Tensor
-from weir.notices import warn
-from weir.seeds import seed_everything
+from weir._protocol import semantics, state_codec
+from weir._protocol.layout import Layout, Tensor
+from weir._protocol.notices import warn
+from weir._protocol.seeds import seed_everything
 from weir.trainer import Report, Run
 
 
@@ -272,11 +272,12 @@ def _discard_logs() -> Iterator[None]:
 
 
 def _decode_state(kept: bytearray) -> dict[str, Any]:
-    return state.decode(bytearray(kept)) if kept else {}  # a copy, since a rule may write into it
+    # A copy, since a rule may write into it.
+    return state_codec.decode(bytearray(kept)) if kept else {}
 
 
 def _encode_state(memory: dict[str, Any]) -> bytes:
-    return state.encode(memory, "state") if memory else b""
+    return state_codec.encode(memory, "state") if memory else b""
 
 
 def _describe_rule(rule: Rule) -> str:

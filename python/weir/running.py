@@ -3,27 +3,24 @@
 from __future__ import annotations
 
 import contextlib
-import faulthandler
 import json
 import os
-import shutil
 import signal
 import socket
 import subprocess
 import sys
-import sysconfig
 import tempfile
 import time
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any
 
-from weir.launch import Launch, find_launch, open_channels, refuse
+from weir._protocol.launch import COMBINER, TRAINER, open_channels, refuse, start_process
+from weir._protocol.launch import binary as binary
+from weir._protocol.session import Measured, Session
+from weir._protocol.wire import Wire
 from weir.record import Record, read
 from weir.rules import Rule
-from weir.session import Measured, Session
 from weir.trainer import Trainer
-from weir.wire import Wire
 
 
 def serve(trainer: type[Trainer] | None = None, *, combine: Rule | None = None) -> None:
@@ -49,39 +46,6 @@ def serve(trainer: type[Trainer] | None = None, *, combine: Rule | None = None) 
             "for torchrun, accelerate and srun, write a script that calls weir.join"
         )
     Session(instance, *open_channels(launch), combine=combine).run()
-
-
-TRAINER = "problem: {{kind: program, command: [python, {script}]}}"
-COMBINER = "aggregate: {{kind: program, command: [python, {script}]}}"
-
-
-def start_process(usage: str) -> Launch:
-    """Prepares a process of a run, or prints usage instructions and exits if it is none.
-
-    Args:
-        usage: The config line to show in the instructions.
-
-    """
-    launch = find_launch()
-    if launch is None:
-        script = Path(sys.argv[0])
-        config = script.with_suffix(".yaml")
-        print(
-            f"""{script} is a program that weir starts. In {config}:
-
-  {usage.format(script=script.name)}
-
-Then one of:
-
-  weir sim {config}     # simulates the run on a virtual clock
-  weir up {config}      # runs it on a cluster of processes on this machine""",
-            file=sys.stderr,
-        )
-        sys.exit(2)
-    # SIGUSR1 makes a hung trainer dump its stack. weir handles Ctrl-C and then sends `stop`.
-    faulthandler.register(signal.SIGUSR1, all_threads=True)
-    signal.signal(signal.SIGINT, signal.SIG_IGN)
-    return launch
 
 
 def simulate(
@@ -189,15 +153,3 @@ def _progress_printer() -> Measured:
             print(f"{rounds} rounds: {text}", file=sys.stderr)
 
     return show
-
-
-def binary() -> str:
-    """Returns the path of the weir executable: $WEIR_BINARY, the packaged one, or one on PATH."""
-    installed = shutil.which("weir", path=sysconfig.get_path("scripts"))
-    found = os.environ.get("WEIR_BINARY") or installed or shutil.which("weir")
-    if not found:
-        raise FileNotFoundError(
-            "the program weir is missing: install this package with pip, "
-            "or set WEIR_BINARY to the program's path"
-        )
-    return found

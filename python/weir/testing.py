@@ -12,10 +12,10 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from weir import state
-from weir.notices import UnsupportedError
+from weir._protocol import state_codec
+from weir._protocol.notices import UnsupportedError
+from weir._protocol.trainer_runner import Worker
 from weir.trainer import Report, Round, Run, Trainer
-from weir.worker import Worker
 
 _DEFAULT_LOCAL = {"lr": 0.01, "batch": 32, "epochs": 1}
 _LATE_VERSION = 1000
@@ -162,6 +162,6 @@ def _checksum(value: Any) -> int:
     elif hasattr(value, "state_dict"):
         value = value.state_dict()
     try:
-        return zlib.crc32(state.encode(value))
+        return zlib.crc32(state_codec.encode(value))
     except TypeError:
         return 0

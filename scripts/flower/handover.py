@@ -20,8 +20,8 @@ import numpy as np
 import torch
 
 import weir
+from weir._protocol.trainer_runner import Worker
 from weir.running import binary
-from weir.worker import Worker
 
 TENSORS, SIDE, REPEATS = 150, 408, 15
 

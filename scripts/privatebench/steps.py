@@ -25,7 +25,7 @@ from torch.nn.functional import cross_entropy
 from torch.utils.data import TensorDataset
 
 import weir
-from weir.worker import Worker
+from weir._protocol.trainer_runner import Worker
 
 ITEMS, RATE, LR, REPEATS = 3200, 0.02, 0.01, 5
 WIDTHS = {"small": [20, 2], "large": [784, 1024, 512, 10]}

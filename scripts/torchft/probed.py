@@ -9,8 +9,8 @@ import torch
 from probe import Probe
 
 import weir
-from weir.distributed import DistributedModule
-from weir.wire import Wire
+from weir._protocol.wire import Wire
+from weir._torch.distributed import DistributedModule
 
 run = weir.join()
 probe = Probe(run.client, int(os.environ["RANK"]))

@@ -8,10 +8,9 @@ import re
 import sys
 from importlib import metadata
 
-from weir.launch import open_channels
-from weir.notices import UnsupportedError
-from weir.running import TRAINER, start_process
-from weir.session import Session
+from weir._protocol.launch import TRAINER, open_channels, start_process
+from weir._protocol.notices import UnsupportedError
+from weir._protocol.session import Session
 
 _OLDEST_VERSION = (1, 22)
 _USAGE = """usage: python -m weir.flower finish RUN_FOLDER

@@ -28,6 +28,8 @@ from flwr.server.workflow import DefaultWorkflow
 from flwr.serverapp import ServerApp
 from flwr.serverapp.strategy import Strategy
 
+from weir._protocol.notices import UnsupportedError
+from weir._protocol.seeds import seed_everything
 from weir.flower.direct import DirectLoop
 from weir.flower.grid import DEFAULT_CLIENTS, DEFAULT_SOURCE, NodeGrid
 from weir.flower.legacy_api import LegacyStrategy, read_legacy_replies
@@ -37,8 +39,6 @@ from weir.flower.project import Project, set_task_identity
 from weir.flower.replies import Task
 from weir.flower.scripts import refuse_missing_module, run_script, wrap_client_fn
 from weir.flower.strategies import Loop, ServerStrategy, replace_methods
-from weir.notices import UnsupportedError
-from weir.seeds import seed_everything
 
 _DEFAULT_TIMEOUT = 3600  # seconds; the default of Strategy.start
 _FLOWERS_START, _FLOWERS_FIT = Strategy.start, Server.fit

@@ -11,13 +11,13 @@ from typing import Any, NamedTuple
 
 from flwr.app import ArrayRecord, Error, Message, RecordDict
 
-from weir.connection import explain_error
+from weir._protocol.connection import explain_error
+from weir._protocol.notices import UnsupportedError
+from weir._protocol.seeds import seed_everything
 from weir.flower.channel import Channel
 from weir.flower.project import FIRST_NODE, Project
 from weir.flower.rounds import Result
 from weir.flower.scripts import keep_process_state
-from weir.notices import UnsupportedError
-from weir.seeds import seed_everything
 
 _CLIENT_APP_ERROR = 2  # Flower's code for an exception in a ClientApp
 

@@ -11,13 +11,13 @@ from typing import Any
 
 import yaml  # a dependency of Flower
 
+from weir._protocol.notices import warn
 from weir.flower.capture import HeldServerApp
 from weir.flower.metrics import CENTRAL_PREFIX, CLIENT_PREFIX
 from weir.flower.model import Model
 from weir.flower.project import Project
 from weir.flower.replies import Reply, RoundMetrics
 from weir.flower.schedule import Schedule, refuse_feedback
-from weir.notices import warn
 from weir.record import Record, read
 
 

@@ -10,12 +10,12 @@ from typing import Any, NoReturn
 
 from flwr.serverapp import Grid
 
+from weir._protocol.notices import UnsupportedError
 from weir.flower.project import (
     FIRST_NODE,
     RUN_ID,
     Project,
 )
-from weir.notices import UnsupportedError
 
 DEFAULT_CLIENTS = 2  # as in Flower's simulation
 DEFAULT_SOURCE = "the default, since Flower's settings have no num-supernodes: set clients.count"

@@ -17,6 +17,8 @@ from flwr.server import History, SimpleClientManager
 from flwr.server.compat.grid_client_proxy import GridClientProxy, compat
 from flwr.server.strategy import FedAvg as LegacyFedAvg
 
+from weir._protocol.notices import UnsupportedError
+from weir._protocol.seeds import seed_everything
 from weir.flower.metrics import RecordedDict, from_columns, to_columns
 from weir.flower.project import FIRST_NODE, RUN_ID, Project
 from weir.flower.replies import (
@@ -30,8 +32,6 @@ from weir.flower.replies import (
 )
 from weir.flower.scripts import keep_process_state
 from weir.flower.strategies import ServerStrategy
-from weir.notices import UnsupportedError
-from weir.seeds import seed_everything
 
 _OK = Status(Code.OK, "Success")
 

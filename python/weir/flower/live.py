@@ -11,7 +11,9 @@ import numpy as np
 from flwr.app import Array, ArrayRecord
 from numpy.typing import NDArray
 
-from weir.connection import explain_error
+from weir._protocol.connection import explain_error
+from weir._protocol.notices import UnsupportedError
+from weir._protocol.seeds import seed_everything
 from weir.flower.clients import Instruction, run_instruction
 from weir.flower.link import Link, ServerDescription, ServerLostError
 from weir.flower.metrics import warn_once
@@ -21,9 +23,7 @@ from weir.flower.replies import Arrays
 from weir.flower.rounds import Result
 from weir.flower.rule import StrategyRule
 from weir.flower.trainer import AppTrainer, read_state, write_state
-from weir.notices import UnsupportedError
 from weir.rules import Updates
-from weir.seeds import seed_everything
 from weir.trainer import Client, Report, Round, Run
 
 

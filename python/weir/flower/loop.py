@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 from flwr.app import Array, ArrayRecord
 
+from weir._protocol.notices import UnsupportedError
 from weir.flower.capture import HeldServerApp
 from weir.flower.clients import Clients, to_instructions, to_reply
 from weir.flower.evaluations import Evaluations
@@ -20,7 +21,6 @@ from weir.flower.replies import Arrays
 from weir.flower.rounds import Closing, Result, Rounds
 from weir.flower.schedule import sampling_all_for_training
 from weir.flower.strategies import replace_methods
-from weir.notices import UnsupportedError
 
 
 class LiveLoop:

@@ -9,6 +9,7 @@ from typing import Any
 from flwr.app import ConfigRecord, Message, RecordDict
 from flwr.serverapp.strategy import FedAvg, Result
 
+from weir._protocol.notices import UnsupportedError
 from weir.flower.metrics import RecordedMetrics, from_columns, to_columns
 from weir.flower.project import FIRST_NODE
 from weir.flower.replies import (
@@ -23,7 +24,6 @@ from weir.flower.replies import (
     to_record,
 )
 from weir.flower.strategies import ServerStrategy
-from weir.notices import UnsupportedError
 
 
 class MessageStrategy(ServerStrategy):

@@ -11,7 +11,7 @@ from typing import Any, Literal
 
 from flwr.app import MetricRecord
 
-from weir.notices import warn
+from weir._protocol.notices import warn
 
 CLIENT_PREFIX, CENTRAL_PREFIX = "client_", "central_"
 RESERVED_COLUMNS = frozenset(

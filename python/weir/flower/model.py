@@ -8,8 +8,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from weir._protocol.notices import UnsupportedError
 from weir.flower.replies import Arrays
-from weir.notices import UnsupportedError
 
 _STATISTICS = re.compile(r"(running|moving)_(mean|var|variance)$|batch_stats")
 _MAX_FLOAT32_INTEGER = 2**24

@@ -6,13 +6,13 @@ import glob
 import os
 from typing import Any
 
+from weir._protocol.notices import UnsupportedError
 from weir.flower.capture import HeldServerApp
 from weir.flower.model import Model
 from weir.flower.project import Project
 from weir.flower.schedule import refuse_feedback, refuse_selection
 from weir.flower.server import LiveServer
 from weir.flower.trainer import AppTrainer
-from weir.notices import UnsupportedError
 
 _ONLY_EVALUATES = "an app that only evaluates is not supported: no client would train"
 

@@ -17,9 +17,9 @@ from flwr.app import Context, Message, RecordDict
 from flwr.common.serde import recorddict_from_proto, recorddict_to_proto
 from flwr.proto.recorddict_pb2 import RecordDict as ProtoRecordDict
 
+from weir._protocol.notices import UnsupportedError
+from weir._protocol.seeds import seed_everything
 from weir.flower.scripts import Scripts, imports_torch, refuse_missing_module
-from weir.notices import UnsupportedError
-from weir.seeds import seed_everything
 
 if sys.version_info >= (3, 11):
     import tomllib

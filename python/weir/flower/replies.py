@@ -15,8 +15,8 @@ from flwr.common import (
 from flwr.server.compat.grid_client_proxy import compat
 from numpy.typing import NDArray
 
+from weir._protocol.notices import UnsupportedError
 from weir.flower.metrics import to_columns
-from weir.notices import UnsupportedError
 
 Arrays = dict[str, NDArray[Any]]
 Task = Literal["train", "evaluate"]

@@ -11,8 +11,8 @@ import threading
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from weir._protocol.notices import ClientFinishedError, UnsupportedError
 from weir.flower.replies import Arrays
-from weir.notices import ClientFinishedError, UnsupportedError
 
 _MAX_KEPT_ROUNDS = 256  # of instructions, for asynchronous clients that start from an old version
 

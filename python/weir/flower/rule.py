@@ -10,6 +10,7 @@ from flwr.app import Array, ArrayRecord
 from flwr.common import Parameters, ndarrays_to_parameters, parameters_to_ndarrays
 from numpy.typing import NDArray
 
+from weir._protocol.seeds import seed_everything
 from weir.flower.capture import HeldServerApp
 from weir.flower.model import Model
 from weir.flower.project import Project
@@ -17,7 +18,6 @@ from weir.flower.replies import Arrays, Reply
 from weir.flower.schedule import Schedule, refuse_feedback
 from weir.flower.strategies import ServerStrategy
 from weir.rules import Updates
-from weir.seeds import seed_everything
 
 
 class StrategyRule:

@@ -9,9 +9,9 @@ from typing import Any
 
 import numpy as np
 
+from weir._protocol.notices import UnsupportedError
 from weir.flower.replies import Arrays, Task
 from weir.flower.strategies import ServerStrategy
-from weir.notices import UnsupportedError
 
 _MAX_SNAPSHOTS = 8  # asynchronous clients start from slightly different rounds
 

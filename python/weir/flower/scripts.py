@@ -21,9 +21,9 @@ import flwr.client
 import numpy as np
 from flwr.clientapp import ClientApp
 
-from weir.connection import explain_error
-from weir.notices import UnsupportedError
-from weir.seeds import seed_everything
+from weir._protocol.connection import explain_error
+from weir._protocol.notices import UnsupportedError
+from weir._protocol.seeds import seed_everything
 
 _SERVER_CALL = re.compile(r"^[^#\n]*\b(start_simulation|run_simulation|start_server)\(", re.M)
 _CLIENT_CALL = re.compile(r"^[^#\n]*\bstart_(numpy_)?client\(", re.M)

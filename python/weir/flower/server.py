@@ -21,7 +21,8 @@ from typing import Any
 
 from flwr.app import Array, ArrayRecord
 
-from weir.connection import explain_error
+from weir._protocol.connection import explain_error
+from weir._protocol.notices import ClientFinishedError, UnsupportedError
 from weir.flower.capture import HeldServerApp
 from weir.flower.channel import Channel
 from weir.flower.link import ServerDescription
@@ -31,7 +32,6 @@ from weir.flower.project import Project
 from weir.flower.replies import Arrays
 from weir.flower.rounds import Result, Rounds, Settings
 from weir.flower.rule import encode_strategy
-from weir.notices import ClientFinishedError, UnsupportedError
 from weir.record import read
 
 _CONTROL = 3  # the descriptor

@@ -8,6 +8,8 @@ from typing import Any
 
 import numpy as np
 
+from weir._protocol.notices import UnsupportedError
+from weir._protocol.seeds import seed_everything
 from weir.flower.capture import HeldServerApp
 from weir.flower.metrics import (
     CENTRAL_PREFIX,
@@ -20,8 +22,6 @@ from weir.flower.model import Model
 from weir.flower.project import Project
 from weir.flower.replies import Arrays, Reply, Task
 from weir.flower.schedule import Schedule, refuse_feedback, refuse_selection
-from weir.notices import UnsupportedError
-from weir.seeds import seed_everything
 from weir.trainer import Client, Report, Round, Run, Trainer
 
 _MAX_REPORTED_METRICS = 32

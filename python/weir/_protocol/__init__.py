@@ -1,0 +1,1 @@
+"""The trainer's side of trainer/PROTOCOL.md: channels, messages, and the calls of a `Trainer`."""

@@ -1,0 +1,66 @@
+"""The mean training loss of a joined script's round."""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+_MAX_PENDING = 1024  # losses buffered on their device before a synchronising read
+
+
+class Losses:
+    """Sums losses in double precision, without a GPU synchronisation in every step.
+
+    A non-finite loss is left out, because GradScaler skips its step. If it has corrupted the model,
+    weir detects that in the update.
+    """
+
+    def __init__(self) -> None:
+        self._pending: list[tuple[Any, int]] = []
+        self._sum: Any = 0.0
+        self._samples = 0
+        self._skipped_samples = 0
+
+    def add(self, loss: Any, samples: int) -> None:
+        """Records the mean loss of a batch.
+
+        Args:
+            loss: The mean loss, as a number or a tensor.
+            samples: Number of samples that the loss averages over.
+
+        """
+        # A copy, since the script may go on to scale its loss in place.
+        self._pending.append((loss.detach().clone() if hasattr(loss, "detach") else loss, samples))
+        if len(self._pending) >= _MAX_PENDING:
+            self._flush_pending()
+
+    def summarize(self) -> tuple[float | None, int]:
+        """Returns the mean and its number of samples. The mean is None if nothing was logged."""
+        self._flush_pending()
+        if self._samples:
+            return float(self._sum) / self._samples, self._samples
+        return (math.nan if self._skipped_samples else None), self._skipped_samples
+
+    def _flush_pending(self) -> None:
+        for loss, samples in self._pending:
+            if math.isfinite(value := float(loss)):
+                self._sum += samples * value
+                self._samples += samples
+            else:
+                self._skipped_samples += samples
+        self._pending.clear()
+
+
+class NarrowLosses(Losses):
+    """Sums losses in their own dtype, for runs of 0.2.0 whose client selection may depend on it."""
+
+    def add(self, loss: Any, samples: int) -> None:
+        """Records the mean loss of a batch.
+
+        Args:
+            loss: The mean loss, as a number or a tensor.
+            samples: Number of samples that the loss averages over.
+
+        """
+        self._sum += samples * (loss.detach() if hasattr(loss, "detach") else loss)
+        self._samples += samples

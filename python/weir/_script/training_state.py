@@ -1,0 +1,333 @@
+"""Saves a script's inner state with every update: optimisers, schedulers and data position.
+
+Each rank writes its own file into a folder for the round. Only the folder's name is the client's
+state, which weir stores atomically with the update. So the name that comes with `work` always
+denotes complete files, and belongs to the last round that counts.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import os
+import shutil
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import IO, Any
+
+import torch
+
+from weir._protocol import state_codec
+from weir._protocol.notices import UnsupportedError, warn
+from weir._torch.binding import Module
+from weir._torch.parallel import is_sharded, to_local
+from weir._torch.ranks import Ranks
+
+_MAX_INITIAL_BYTES = 16 << 20
+_PREFIX = "round-"
+_FIRST_ROUND_FILE = "first-round"
+_INITIAL = ""  # the name of the state before the first round
+_UNSAVED = None  # the name of a state that has no files
+
+
+class Kept:
+    """The objects whose state survives restarts. All ranks call its methods in the same order."""
+
+    def __init__(
+        self, ranks: Ranks, module: Module, optimizers: list[Any], keep: Sequence[Any]
+    ) -> None:
+        """Checks the objects.
+
+        Args:
+            ranks: The ranks of the job.
+            module: The synchronised module.
+            optimizers: The torch optimisers.
+            keep: The other objects.
+
+        """
+        if not os.environ.get("WEIR_KEEP"):
+            raise UnsupportedError("keep needs the program weir 0.3.0 or later")
+        self._folder = Path(os.environ["WEIR_KEEP"])
+        self._ranks = ranks
+        self._module = module
+        self._name: str | None = _INITIAL  # the name of the objects' state when this round began
+        self._initial: io.BytesIO | None = None  # the state before the first round
+        self._internal: list[Any] = []
+        self._others: list[Any] = []
+        self.objects: list[Any] = []
+        """The script's objects, optimisers first."""
+        self.replace(optimizers, keep)
+
+    def replace(self, optimizers: list[Any], keep: Sequence[Any] | None) -> None:
+        """Keeps other objects from now on.
+
+        Args:
+            optimizers: The torch optimisers.
+            keep: The other objects, or None if they stay the same.
+
+        """
+        if keep is not None:
+            if not isinstance(keep, list | tuple):
+                raise UnsupportedError(f"keep is a {type(keep).__name__}: must be a list")
+            self._others = [_require_state(item) for item in keep]
+        others = [x for x in self._others if not any(x is o for o in optimizers)]
+        self.objects = optimizers + others
+
+    def add(self, item: Any) -> None:
+        """Keeps an object of this package too.
+
+        Args:
+            item: An object with `state_dict` and `load_state_dict`.
+
+        """
+        self._internal.append(item)
+
+    def save(self, round: int) -> bytes:
+        """Writes the state of every rank to disk, and returns the client's state that names it.
+
+        Args:
+            round: Number of the round that has ended.
+
+        """
+        name = f"{_PREFIX}{round}"
+        if name == self._name:  # the round was numbered anew: its starting point is still needed
+            name += ".1"
+        path = self._path(name, self._ranks.rank)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        partial = path.with_suffix(f".{os.getpid()}.partial")
+        try:
+            with partial.open("wb") as file:
+                self._write(file)
+                file.flush()
+                os.fsync(file.fileno())
+            partial.replace(path)
+        finally:
+            partial.unlink(missing_ok=True)
+        _sync_folders(path.parent, self._folder)
+        self._ranks.gather(None)  # a barrier: all files are complete
+        self._name = name
+        return state_codec.encode({"kept": name})
+
+    def invalidate(self) -> None:
+        """Notes that the objects have progressed in a round that does not count."""
+        self._name = _UNSAVED
+
+    def restore(self, client_state: bytearray, retain: list[str]) -> bool:
+        """Gives the objects the state that a round begins with, and removes outdated states.
+
+        Args:
+            client_state: The state that came with `work`.
+            retain: Client states, in hexadecimal, to which weir's checkpoint may return.
+
+        Returns:
+            Whether the objects' state was replaced: in a new process, or after a round that did not
+            count.
+
+        """
+        name = _read_name(client_state)
+        is_loaded = name != self._name and self._load(name)
+        self._name = name
+        self._remove_all_but(name, {_read_name(bytearray.fromhex(s)) for s in retain})
+        if name != _INITIAL:
+            # Once a round has counted, only `weir check` returns to the beginning.
+            if self._initial is not None and self._initial.tell() > _MAX_INITIAL_BYTES:
+                self._initial = None
+        elif self._initial is None:
+            self._initial = io.BytesIO()
+            self._write(self._initial)
+        return is_loaded
+
+    def _path(self, name: str, rank: int) -> Path:
+        return self._folder / name / f"rank-{rank}.pt"
+
+    def _write(self, file: IO[bytes]) -> None:
+        objects = self.objects + self._internal
+        content = {
+            "ranks": self._ranks.count,
+            "types": [type(x).__name__ for x in objects],
+            "states": _map_leaves([_read_state(x) for x in objects], _to_shard),
+            "buffers": _map_leaves(self._module.unsynchronised_state(), _to_shard),
+        }
+        torch.save(content, file)
+
+    def _load(self, name: str) -> bool:
+        """Loads a state, and returns False if it is gone."""
+        if name == _INITIAL:
+            if self._initial is not None:
+                self._read(io.BytesIO(self._initial.getvalue()), "the initial state")
+            return self._initial is not None
+        folder, path = self._folder / name, self._path(name, self._ranks.rank)
+        found = self._ranks.gather(path.exists())
+        if not any(found):
+            warn(f"{folder} is missing: optimiser, schedule and data position are not restored")
+            return False
+        if not all(found):
+            raise UnsupportedError(
+                f"{folder} has no state of rank {found.index(False)}: start the job with as many "
+                f"ranks as before, on a shared file system. {_DISCARD_ADVICE}"
+            )
+        with path.open("rb") as file:
+            self._read(file, str(folder))
+        return True
+
+    def _read(self, file: IO[bytes], where: str) -> None:
+        try:
+            content = torch.load(file, weights_only=False)  # only this script writes such files
+        except Exception as error:
+            raise UnsupportedError(f"{where} is unreadable. {_DISCARD_ADVICE} ({error})") from error
+        objects = self.objects + self._internal
+        if content["ranks"] != self._ranks.count:
+            raise UnsupportedError(
+                f"{where} has the state of {content['ranks']} ranks, but the job has "
+                f"{self._ranks.count}: start it with as many as before. {_DISCARD_ADVICE}"
+            )
+        if content["types"] != (types := [type(x).__name__ for x in objects]):
+            raise UnsupportedError(
+                f"{where} has the state of {', '.join(content['types'])}, but the script keeps "
+                f"{', '.join(types)}. {_DISCARD_ADVICE}"
+            )
+        content = _map_leaves(content, self._from_shard)
+        for item, saved in zip(objects, content["states"], strict=True):
+            _find_shard(item).load_state_dict(saved)
+            if _find_shard(item) is not item:  # it passes its own settings on at every step
+                item._sync_param_groups(item.optim.param_groups, item.param_groups)
+        for name, buffer in self._module.unsynchronised_state().items():
+            if name in content["buffers"]:
+                buffer.copy_(content["buffers"][name])
+
+    def _from_shard(self, value: Any) -> Any:
+        if not isinstance(value, _Shard):
+            return value
+        from torch.distributed.tensor import DTensor
+
+        for tensor in self._module.index.model.parameters():
+            if is_sharded(tensor) and (mesh := tensor.device_mesh).mesh.tolist() == value.mesh:
+                return DTensor.from_local(
+                    value.local, mesh, value.placements, shape=value.shape, stride=value.stride
+                )
+        raise UnsupportedError(
+            f"{self._folder} has shards for the device mesh {value.mesh}, which the model does not "
+            f"use. {_DISCARD_ADVICE}"
+        )
+
+    def _remove_all_but(self, current: str, retained: set[str]) -> None:
+        """Removes old states. Every rank does, since ranks may have disks of their own.
+
+        The newest other state stays: a worker that crashes now may not have recorded `current`.
+        """
+        with contextlib.suppress(OSError):
+            others = [
+                name for name in os.listdir(self._folder) if _is_name(name) and name != current
+            ]
+            for name in sorted(others, key=lambda name: float(name.removeprefix(_PREFIX)))[:-1]:
+                if name not in retained:
+                    shutil.rmtree(self._folder / name, ignore_errors=True)
+
+
+def record_first_round(round: int) -> int:
+    """Records that a process begins to train, and returns the first round that any process began.
+
+    The round's number alone does not reveal a restart: the earlier rounds of a client that dropped
+    out may never have reached the script. If the client's folder is unusable, the result is 1.
+
+    Args:
+        round: Number of this process's first round.
+
+    """
+    if not (folder := os.environ.get("WEIR_KEEP")):
+        return 1
+    path = Path(folder) / _FIRST_ROUND_FILE
+    with contextlib.suppress(OSError, ValueError):
+        if (first := int(path.read_text())) <= round:
+            return first
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(f"{round}\n")
+    except OSError:
+        return 1
+    return round
+
+
+_DISCARD_ADVICE = "To continue with a new optimiser and data position, remove that folder"
+
+
+@dataclass
+class _Shard:
+    """A rank's part of a DTensor, without the process groups, which a new job does not have."""
+
+    local: torch.Tensor
+    mesh: list[Any]
+    placements: tuple[Any, ...]
+    shape: torch.Size
+    stride: tuple[int, ...]
+
+
+def _to_shard(value: Any) -> Any:
+    if not is_sharded(value):
+        return value
+    mesh = value.device_mesh.mesh.tolist()
+    return _Shard(to_local(value), mesh, value.placements, value.shape, value.stride())
+
+
+def _map_leaves(value: Any, convert: Callable[[Any], Any]) -> Any:
+    """Converts the leaves of dicts, lists and tuples. Unchanged containers stay as they are."""
+    if not isinstance(value, dict | list | tuple):
+        return convert(value)
+    items = list(value.values() if isinstance(value, dict) else value)
+    converted = [_map_leaves(item, convert) for item in items]
+    if all(new is old for new, old in zip(converted, items, strict=True)):
+        return value
+    if isinstance(value, dict):
+        return dict(zip(value, converted, strict=True))
+    return converted if isinstance(value, list) else tuple(converted)
+
+
+def _require_state(item: Any) -> Any:
+    if hasattr(item, "state_dict") and hasattr(item, "load_state_dict"):
+        return item
+    advice = "give it these methods"
+    if isinstance(item, torch.utils.data.DataLoader):
+        advice = "keep weir.Cycle(loader), and take the batches from that"
+    raise UnsupportedError(
+        f"keep has a {type(item).__name__} without state_dict and load_state_dict: {advice}"
+    )
+
+
+def _is_name(name: Any) -> bool:
+    if not isinstance(name, str) or not name.startswith(_PREFIX):
+        return False
+    return name.removeprefix(_PREFIX).removesuffix(".1").isdecimal()
+
+
+def _read_name(client_state: bytearray) -> str:
+    """Returns the name of the folder that a client's state denotes."""
+    if not client_state:
+        return _INITIAL
+    decoded = state_codec.decode(client_state)
+    name = decoded.get("kept") if isinstance(decoded, dict) else None
+    if not _is_name(name):
+        raise UnsupportedError("the client's state is from another program: start a new run")
+    return str(name)
+
+
+def _sync_folders(*folders: Path) -> None:
+    """Makes new entries survive a power cut, on file systems that can."""
+    for folder in folders:
+        with contextlib.suppress(OSError):
+            descriptor = os.open(folder, os.O_RDONLY)
+            try:
+                os.fsync(descriptor)
+            finally:
+                os.close(descriptor)
+
+
+def _find_shard(item: Any) -> Any:
+    """Returns this rank's part of a ZeroRedundancyOptimizer, which has no state of its own."""
+    return item.optim if type(item).__name__ == "ZeroRedundancyOptimizer" else item
+
+
+def _read_state(item: Any) -> Any:
+    if (shard := _find_shard(item)) is not item:  # a scheduler has changed the outer settings
+        item._sync_param_groups(item.param_groups, shard.param_groups)
+    return shard.state_dict()

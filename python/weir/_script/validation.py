@@ -1,0 +1,181 @@
+"""Runs a library's own validation between rounds, without a trace in the training around it."""
+
+from __future__ import annotations
+
+import copy
+import importlib
+import re
+from collections import ChainMap
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import torch
+
+from weir._script.snapshot import undo_changes
+
+LIGHTNING_PACKAGES = ("lightning.pytorch", "pytorch_lightning")
+"""The two names of one library. Each refuses the other's classes."""
+
+_COST_METRIC = re.compile(r"(_time|(^|_)(runtime|(samples|steps)_per_second)|_mem_\w+_delta)$")
+# weir restores the model itself, and the rest is data, or a cache that owns processes.
+_UNRESTORED = ("model", "model_wrapped", "train_dataset", "eval_dataset", "_eval_dataloaders")
+
+
+def validate_transformers(trainer: Any) -> tuple[dict[str, Any], int]:
+    """Returns the metrics of `trainer.evaluate()` without their prefix, and the number of samples.
+
+    Args:
+        trainer: The `transformers.Trainer`. It logs nothing, and calls none of its callbacks.
+
+    """
+    run_loop, samples = trainer.evaluation_loop, 0
+
+    def run_counted_loop(*args: Any, **named: Any) -> Any:
+        nonlocal samples
+        output = run_loop(*args, **named)
+        samples += output.num_samples or 0
+        return output
+
+    own = [value for name, value in vars(trainer).items() if name not in _UNRESTORED]
+    with (
+        undo_changes(trainer.state, trainer.control, *own),
+        replace_attributes(trainer, evaluation_loop=run_counted_loop, log=_do_nothing),
+        replace_attributes(trainer.callback_handler, callbacks=[]),
+        replace_attributes(trainer, **_list_scalars(trainer)),
+    ):
+        measured = trainer.evaluate() or {}
+    metrics = {
+        name.removeprefix("eval_"): value
+        for name, value in measured.items()
+        if not _COST_METRIC.search(name)
+    }
+    return metrics, samples or int(bool(metrics))  # a subclass may have a loop of its own
+
+
+def _list_scalars(owner: Any) -> dict[str, Any]:
+    return {name: x for name, x in vars(owner).items() if isinstance(x, int | float | None)}
+
+
+def import_lightning(trainer: Any, module: str) -> Any:
+    """Returns a module of the Lightning package to which a trainer belongs.
+
+    Args:
+        trainer: The Lightning trainer.
+        module: The module's name within the package.
+
+    """
+    origins = [base.__module__ for base in type(trainer).__mro__]
+    package = next(p for p in LIGHTNING_PACKAGES if f"{p}.trainer.trainer" in origins)
+    return importlib.import_module(f"{package}.{module}")
+
+
+def find_validation_data(trainer: Any) -> Any:
+    """Returns the validation loaders that `fit` was given, or None if it does not validate.
+
+    Args:
+        trainer: The Lightning trainer.
+
+    """
+    source = trainer.fit_loop.epoch_loop.val_loop._data_source
+    is_overridden = import_lightning(trainer, "utilities.model_helpers").is_overridden
+    validates = trainer.limit_val_batches and is_overridden(
+        "validation_step", trainer.lightning_module
+    )
+    return source.dataloader() if validates and source.is_defined() else None
+
+
+def validate_lightning(trainer: Any, loaders: Any) -> tuple[dict[str, Any], int]:
+    """Returns what the module logs in a validation epoch, and the number of samples.
+
+    `Trainer.validate` would tear down the running `fit`, so this runs a second instance of the loop
+    with which `fit` validates. It calls all hooks of the module, and no callback.
+
+    Args:
+        trainer: The Lightning trainer.
+        loaders: A data loader, or several.
+
+    """
+    epoch_loop = trainer.fit_loop.epoch_loop
+    fit_loop = epoch_loop.val_loop
+    loop = type(fit_loop)(
+        trainer, fit_loop._trainer_fn, fit_loop._stage, verbose=False, inference_mode=False
+    )
+    loop._data_source.instance = loaders
+    logged: dict[str, Any] = {}
+    connector = type(trainer._logger_connector)(trainer)
+    connector._callback_metrics = ChainMap(logged, trainer._logger_connector._callback_metrics)
+    connector.log_metrics = _do_nothing
+    state = copy.copy(trainer.state)
+    state.stage = fit_loop._stage
+    batch_sizes: list[int] = []
+    counter = import_lightning(trainer, "callbacks").Callback()
+    counter.on_validation_batch_start = lambda _, __, batch, *___: batch_sizes.append(
+        count_samples(batch) or 1
+    )
+    schedulers = [config.scheduler for config in trainer.lr_scheduler_configs]
+    with (
+        undo_changes(trainer.lightning_module, *trainer.optimizers, *schedulers),
+        replace_attributes(trainer, **_list_scalars(trainer)),  # such as should_stop
+        replace_attributes(
+            trainer,
+            state=state,
+            callbacks=[counter],
+            profiler=import_lightning(trainer, "profilers").PassThroughProfiler(),
+            _logger_connector=connector,
+        ),
+        replace_attributes(epoch_loop, val_loop=loop),
+        # Every rank measures all samples, so that no metric depends on the number of ranks.
+        replace_attributes(trainer._accelerator_connector, use_distributed_sampler=False),
+    ):
+        loop.run()
+    return _name_columns(logged), sum(batch_sizes)
+
+
+def _name_columns(logged: dict[str, Any]) -> dict[str, Any]:
+    """Drops the copies that Lightning makes of a value that is logged both by step and by epoch."""
+    forks = {name: re.sub(r"_(step|epoch)(?=/dataloader_idx_\d+$|$)", "", name) for name in logged}
+    return {
+        name.replace("/dataloader_idx_", "_"): value
+        for name, value in logged.items()
+        if forks[name] == name or forks[name] not in logged
+    }
+
+
+def _do_nothing(*_: Any, **__: Any) -> None:
+    pass
+
+
+@contextmanager
+def replace_attributes(owner: Any, /, **values: Any) -> Iterator[None]:
+    """Gives an object other attributes or methods for a while.
+
+    Args:
+        owner: The object.
+        **values: The replacements, by name. A function is called without the object.
+
+    """
+    attributes = vars(owner)
+    own = {name: attributes[name] for name in values if name in attributes}
+    attributes.update(values)
+    try:
+        yield
+    finally:
+        for name in values:
+            attributes.pop(name, None)
+        attributes.update(own)
+
+
+def count_samples(batch: Any) -> int:
+    """Returns the length of a batch's first tensor, 0 if it has none.
+
+    Args:
+        batch: A tensor, or nested containers of tensors.
+
+    """
+    if isinstance(batch, torch.Tensor):
+        return len(batch) if batch.ndim else 1
+    parts = batch.values() if isinstance(batch, dict) else batch
+    if isinstance(parts, str) or not hasattr(parts, "__iter__"):
+        return 0
+    return next((n for n in map(count_samples, parts) if n), 0)
