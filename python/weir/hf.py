@@ -74,7 +74,7 @@ class Callback(transformers.TrainerCallback):
 
         """
         _require_data_parallelism(args)
-        self._run._expect_ranks(args.world_size)
+        self._run._job.expect_ranks(args.world_size)
         inner = getattr(optimizer, "optimizer", optimizer)  # accelerate wraps it
         if (trainer := _trainer()) is not self._trainer:
             self._trainer = trainer
@@ -82,7 +82,7 @@ class Callback(transformers.TrainerCallback):
         inner.register_step_pre_hook(self._log_step_loss)  # before the step that ends the round
         self._options.setdefault("samples", size(train_dataloader))
         options = dict(self._options)
-        if (keep := options.get("keep", self._run._default_keep)) is not None:
+        if (keep := options.get("keep", self._run._job.default_keep)) is not None:
             self._progress = _Progress(trainer, train_dataloader)
             scaler = trainer.accelerator.scaler
             options["keep"] = [
@@ -119,7 +119,7 @@ class Callback(transformers.TrainerCallback):
         def training_step(model: Any, inputs: Any, *more: Any, **named: Any) -> Any:
             samples = find_batch_size(inputs) or 1
             loss = train(model, inputs, *more, **named)  # this batch's part of the step's loss
-            self._loss += self._run._detach_loss(loss)
+            self._loss += self._run._report.detach_loss(loss)
             self._samples += samples
             return loss
 

@@ -80,10 +80,10 @@ class Callback(_LightningCallback):
         """
         if isinstance(trainer.strategy, import_lightning(trainer, "strategies").DeepSpeedStrategy):
             raise UnsupportedError(DEEPSPEED)
-        self._run._expect_ranks(trainer.world_size)
+        self._run._job.expect_ranks(trainer.world_size)
         self._options.setdefault("samples", size(trainer.train_dataloader))
         options = dict(self._options)
-        if (keep := options.get("keep", self._run._default_keep)) is not None:
+        if (keep := options.get("keep", self._run._job.default_keep)) is not None:
             schedulers = [config.scheduler for config in trainer.lr_scheduler_configs]
             options["keep"] = [*schedulers, trainer.precision_plugin, _Progress(trainer), *keep]
         loaders = find_validation_data(trainer)
@@ -119,7 +119,7 @@ class Callback(_LightningCallback):
                 scale.
 
         """
-        loss = self._run._detach_loss(loss)
+        loss = self._run._report.detach_loss(loss)
         if pl_module.automatic_optimization:
             loss = loss * trainer.accumulate_grad_batches
         scaler = getattr(trainer.precision_plugin, "scaler", None)

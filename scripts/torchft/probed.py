@@ -18,8 +18,8 @@ send, load, attach = Wire.send, DistributedModule.load, run.attach
 
 
 def send_and_record(wire: Wire, state: bytes = b"", **message: Any) -> None:
-    if message["op"] == "done":
-        probe.record_update(round=run._round)
+    if message["op"] == "done" and run._rounds is not None:
+        probe.record_update(round=run._rounds.number)
     send(wire, state, **message)
 
 

@@ -48,7 +48,7 @@ def add_default_evaluation(
             for name, value in metrics.items()
             if hasattr(value, "__float__") and getattr(value, "ndim", 0) == 0
         }
-        return numbers, samples if run._ranks.rank == 0 else 0  # every rank counts all samples
+        return numbers, samples if run._job.ranks.rank == 0 else 0  # every rank counts all samples
 
     if validate is not None:
         options["evaluate"] = evaluate

@@ -1,9 +1,13 @@
-"""The mean training loss of a joined script's round."""
+"""The mean training loss and the other reported values of a joined script's round."""
 
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
 from typing import Any
+
+from weir._protocol import semantics
+from weir.trainer import Report
 
 _MAX_PENDING = 1024  # losses buffered on their device before a synchronising read
 
@@ -64,3 +68,30 @@ class NarrowLosses(Losses):
         """
         self._sum += samples * (loss.detach() if hasattr(loss, "detach") else loss)
         self._samples += samples
+
+
+class RoundReport:
+    """Collects what a script logs and reports during a round."""
+
+    def __init__(self, rules: int) -> None:
+        self._is_wide = rules in semantics.WIDE_LOSSES
+        self.reset()
+
+    def reset(self) -> None:
+        """Begins a round."""
+        self.losses = Losses() if self._is_wide else NarrowLosses()
+        self.report = Report(None, 0)
+
+    def add_values(
+        self, rms: float | None, ess: float | None, metrics: Mapping[str, float | None]
+    ) -> None:
+        """Replaces the earlier values of those that are given."""
+        old = self.report
+        rms, ess = old.rms if rms is None else rms, old.ess if ess is None else ess
+        self.report = Report(None, 0, 0, rms, ess, {**old.metrics, **metrics})
+
+    def detach_loss(self, loss: Any) -> Any:
+        """Returns a loss without its graph, in a type in which a callback may add it up."""
+        loss = loss.detach()
+        widens = self._is_wide and loss.element_size() < 4
+        return loss.float() if widens else loss

@@ -1,0 +1,260 @@
+"""Turns a joined script's optimiser steps into rounds."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from weir._protocol import semantics
+from weir._protocol.connection import Connection, stated_size
+from weir._protocol.notices import UnsupportedError, warn
+from weir._protocol.seeds import seed_everything
+from weir._protocol.unread_keys import UnreadKeys
+from weir._script.ending import Ending
+from weir._script.evaluation import Evaluator
+from weir._script.losses import RoundReport
+from weir._script.optimizers import Optimizers, Schedule
+from weir._script.overlap import Overlap
+from weir._script.requests import Requests
+from weir._script.training_state import Kept, record_first_round
+from weir._torch.opacus_noise import NoiseGuard
+
+_MAX_OVERDUE_STEPS = 10  # steps after a round's last one before a missing run.step() is an error
+
+
+class RoundOptions(NamedTuple):
+    """What the config and the script's `attach` say about rounds."""
+
+    client: int
+    rules: int
+    local: Mapping[str, Any]
+    fixed_steps: int | None
+    count_samples: Callable[[], int] | None
+    apply_schedule: bool | None
+    optimizers: list[Any]
+    keep: Sequence[Any] | None
+
+
+class Rounds:
+    """Exchanges the model when a round's steps are done, with or without an overlap."""
+
+    def __init__(
+        self,
+        options: RoundOptions,
+        connection: Connection,
+        requests: Requests,
+        evaluator: Evaluator,
+        ending: Ending,
+        report: RoundReport,
+        noise: NoiseGuard,
+        unread: UnreadKeys,
+    ) -> None:
+        self.number = 0
+        """The number of the present round."""
+        self.has_finished = False
+        """Whether the client has no steps left."""
+        self.schedule = Schedule(options.local, options.apply_schedule, options.rules)
+        self._options, self._rules = options, options.rules
+        self._connection, self._requests, self._evaluator = connection, requests, evaluator
+        self._ending, self._report, self._noise, self._unread = ending, report, noise, unread
+        self._ranks, self._module = evaluator.ranks, evaluator.module
+        self._steps_per_round = options.fixed_steps or options.local["steps"]
+        self._work: dict[str, Any] = {}  # the message that began the round
+        self._is_repeating_overlap = False  # that message waits for the overlapped steps
+        self._steps_at_last_call: int | None = None  # of `end_iteration`
+        self._kept: Any = None
+        self._overlap: Any = None
+        if options.keep is not None:
+            self._kept = Kept(self._ranks, self._module, options.optimizers, options.keep)
+        if options.local.get("overlap"):
+            self._overlap = Overlap(self._ranks, self._module, options.local)
+            if self._kept is not None:
+                self._kept.add(self._overlap)
+
+    @property
+    def open_slot(self) -> int | None:
+        """The slot of the request that an error fails. During the overlap no request is open."""
+        is_requested = not self._is_overlapping() or self._is_repeating_overlap
+        return self._requests.slot if is_requested else None
+
+    def start(self) -> None:
+        """Hooks the optimisers, and blocks until the first round."""
+        self._optimizers = Optimizers(self._module, self.schedule, self._after_iteration)
+        self._optimizers.attach(self._options.optimizers[0])
+        self._optimizers.warn_of_outside_parameters(self._options.optimizers)
+        self._wait_for_round()
+
+    def replace_optimizers(self, optimizers: list[Any], keep: Sequence[Any] | None) -> None:
+        """Continues the round with the optimisers of a script that has attached again."""
+        self._optimizers.attach(optimizers[0])
+        if self._kept is not None:
+            self._kept.replace(optimizers, keep)
+
+    def end_iteration(self) -> None:
+        """Exchanges the model, if that is due, for a script whose state is saved with it."""
+        if self._kept is not None and self._optimizers.steps != self._steps_at_last_call:
+            self._exchange_if_due()  # never amid gradient accumulation, when there was no new step
+            self._steps_at_last_call = self._optimizers.steps
+
+    def finish_training(self) -> None:
+        """Sends the last steps, and blocks until the module holds the final model."""
+        if not self._ending.is_over and self._is_overlapping():
+            self._end_overlap()
+        if self._ending.is_over:
+            self._ending.restore()
+            return
+        self.has_finished = True
+        if self._optimizers.steps:
+            self._end_round()
+        else:
+            self._requests.decline_round(self._requests.slot)
+        self._wait_for_round()
+
+    def _after_iteration(self) -> None:
+        """Runs after each step that ends an iteration."""
+        if self._ending.is_over:
+            self._ending.undo_step()
+        elif self._kept is None:
+            self._exchange_if_due()
+        elif (
+            self._steps_at_last_call is None
+            and self._optimizers.steps > self._steps_per_round + _MAX_OVERDUE_STEPS
+        ):
+            raise UnsupportedError(
+                "keep needs run.step(): call it after the optimisers' and schedulers' steps"
+            )
+
+    def _exchange_if_due(self) -> None:
+        if self._ending.is_over:
+            return
+        if self._is_overlapping():
+            if self._optimizers.steps >= self._overlap.steps or self._is_cancelled():
+                self._end_overlap()
+        elif self._optimizers.steps >= self._steps_per_round or self._is_cancelled():
+            self._end_round()
+            if self._overlap is not None and self._overlap.steps:
+                self._begin_overlap()
+            else:
+                self._wait_for_round()
+
+    def _is_overlapping(self) -> bool:
+        return self._overlap is not None and self._overlap.is_active
+
+    def _begin_overlap(self) -> None:
+        """Begins the next round from the model that was sent."""
+        self._overlap.begin()
+        self._seed_steps(self._overlap.seed, self._overlap.lr)
+        self._reset_round()
+
+    def _end_overlap(self) -> None:
+        self._noise.check_round()
+        self._rebind_tensors()
+        self._find_held_weights()
+        self._overlap.end()
+        if self._is_repeating_overlap:
+            self._is_repeating_overlap = False
+            self._module.load(self._requests.tensors)
+            self._train_from_version()
+        else:
+            self._wait_for_round()
+
+    def _end_round(self) -> None:
+        """Sends the trained model, with the name of the state that belongs to it."""
+        self._noise.check_round()
+        self._rebind_tensors()
+        self._module.verify()
+        self._module.store(self._requests.tensors)
+        self._find_held_weights()
+        loss, samples = self._ranks.average_loss(*self._report.losses.summarize())
+        more: dict[str, Any] = {"last": True} if self.has_finished else {}
+        if self._options.count_samples:
+            more["own"] = self._evaluator.weight = stated_size(self._options.count_samples())
+        if self._overlap is not None and not self._is_cancelled():
+            self._overlap.record_sent(self._work)
+        state = b"" if self._kept is None else self._save_kept()
+        if self._overlap is not None:
+            more["seconds"] = self._overlap.measure_round()
+        if not self._is_cancelled_here():
+            self._unread.end_round()
+        steps = self._optimizers.steps
+        report = self._report.report._replace(loss=loss, samples=samples, steps=steps)
+        self._connection.send_report(self._requests.slot, report, state, **more)
+
+    def _find_held_weights(self) -> None:
+        if self._rules in semantics.WHOLE_TRAINING_STATE:
+            self._optimizers.held_weights.end_round(self._optimizers.list_active())
+
+    def _save_kept(self) -> bytes:
+        if others := self._optimizers.find_others(self._kept.objects):
+            raise UnsupportedError(
+                f"keep lacks an optimiser ({type(others[0]).__name__}) that trains the model: "
+                "pass a list of all optimisers to attach"
+            )
+        if self._is_cancelled():  # weir discards the round
+            self._kept.invalidate()
+            return b""
+        state: bytes = self._kept.save(self.number)
+        return state
+
+    def _rebind_tensors(self) -> None:
+        self._module.follow(self._module.index.model)
+
+    def _is_cancelled(self) -> bool:
+        """Whether weir no longer wants this round: the next one begins at once."""
+        return self._ranks.broadcast(self._is_cancelled_here())
+
+    def _is_cancelled_here(self) -> bool:
+        flag = self._connection.cancel_flag(self._requests.slot)
+        return flag is not None and bool(flag[0])
+
+    def _wait_for_round(self) -> None:
+        if work := self._requests.wait_for_round(declines=self.has_finished):
+            self._begin_round(*work)
+        elif self._ending.slot is not None:  # the module holds the final model
+            self._optimizers.held_weights.begin_round()
+
+    def _begin_round(self, message: dict[str, Any], state: bytearray) -> None:
+        self._work = message
+        self._module.load(self._requests.tensors)
+        is_restored = False
+        if self._kept is not None:
+            is_restored = self._kept.restore(state, message.get("retain") or [])
+        elif self.number == 0 and self._connection.wire is not None:
+            self._warn_if_restarted(message["round"])
+        self.number = message["round"]
+        self._steps_per_round = (
+            self._options.fixed_steps or message.get("steps") or self._steps_per_round
+        )
+        if is_restored and self._overlap is not None and self._overlap.steps:
+            self._is_repeating_overlap = True
+            self._overlap.rewind()
+            self._begin_overlap()
+        else:
+            self._train_from_version()
+
+    def _warn_if_restarted(self, round: int) -> None:
+        """Warns, in a process's first round, if an earlier process had state that is now lost."""
+        if record_first_round(round) < round:
+            warn(
+                f"keep is not set, and the script of client {self._options.client} has started at "
+                f"round {round} with a new optimiser, schedule and data position. To restore "
+                "them after a restart, pass keep to attach or to the callback"
+            )
+
+    def _train_from_version(self) -> None:
+        """Begins the round, or its rest after the overlap, from the version in the module."""
+        if self._overlap is None or not self._overlap.carry_over():
+            self._reset_round()
+        self._optimizers.held_weights.begin_round()
+        self._seed_steps(int(self._work["seed"]), self._work.get("lr"))
+
+    def _seed_steps(self, seed: int, lr: float | None) -> None:
+        """Sets the random generators and the scheduled learning rate for the next steps."""
+        seed_everything((seed + self._ranks.rank) % 2**64)
+        self._noise.begin_round()
+        if self._rules in semantics.SCHEDULED_SCRIPTS:
+            self.schedule.begin_round(lr)
+
+    def _reset_round(self) -> None:
+        self._optimizers.steps = 0
+        self._report.reset()
