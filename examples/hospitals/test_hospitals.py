@@ -7,8 +7,8 @@ DATA = Path(os.environ.get("WEIR_DATA", "data")).absolute()
 
 
 @pytest.mark.skipif(
-    not os.environ.get("WEIR_PRIVACY") or not (DATA / "fashion-mnist").exists(),
-    reason="set WEIR_PRIVACY=1, and WEIR_DATA to the folder of Fashion-MNIST",
+    os.environ.get("WEIR_TESTS") != "full" or not (DATA / "fashion-mnist").exists(),
+    reason="set WEIR_TESTS=full, and WEIR_DATA to the folder of Fashion-MNIST",
 )
 def test_accurate_at_epsilon_2(sim, monkeypatch):
     monkeypatch.setenv("WEIR_DATA", str(DATA))

@@ -23,10 +23,6 @@ LOCAL_TORCHRUN = f"{TORCHRUN} --standalone --local-addr 127.0.0.1 --nproc-per-no
 LOOPBACK = {"GLOO_SOCKET_IFNAME": "lo0" if sys.platform == "darwin" else "lo"}
 
 
-def needs(variable):
-    return pytest.mark.skipif(not os.environ.get(variable), reason=f"set {variable}=1")
-
-
 def weir_binary():
     try:
         return binary()

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Starts a Slurm cluster of two nodes in the current folder, from the packages that are unpacked in $WEIR_SLURM, and sleeps.
+# Starts a Slurm cluster of two nodes in the current folder, from the packages that are unpacked in $WEIR_TOOLS/slurm, and sleeps.
 # It must run in namespaces of its own (network, mounts, host name, processes), and leaves nothing outside them.
 set -eu
 
@@ -7,7 +7,7 @@ mkdir -p slurm/{links/sbin,state}
 for name in slurmctld slurmd slurmstepd; do
 	ln -s "$name-wlm" "slurm/links/sbin/$name"
 done
-mount -t overlay overlay -o "lowerdir=$PWD/slurm/links:$WEIR_SLURM/usr:/usr" /usr
+mount -t overlay overlay -o "lowerdir=$PWD/slurm/links:$WEIR_TOOLS/slurm/usr:/usr" /usr
 mount -t tmpfs tmpfs /run
 mount -t tmpfs tmpfs /sys/fs/cgroup
 hostname localhost

@@ -1,10 +1,9 @@
 """Four sites train on their own tables. The oracle is FedAvg written by hand on the same files.
 
-WEIR_CONSORTIUM=1 adds the cases that take long: Hugging Face, and the default policy.
+WEIR_TESTS=full adds the cases that take long: Hugging Face, and the default policy.
 """
 
 import csv
-import os
 import shutil
 import sys
 from pathlib import Path
@@ -12,13 +11,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 from consortium import CLASSES, FEATURES, SITES, Cluster, Service, wait_for, write_tables
+from tiers import IS_FULL, full
 
 import weir
 from weir.running import binary
 
 ROUNDS, STEPS, LR = 10, 5, 0.2
 FEDAVG = f"aggregate: {{kind: fedavg}}\nstop: {{versions: {ROUNDS}}}\nclients: {{count: 4}}\n"
-FULL = bool(os.environ.get("WEIR_CONSORTIUM"))
+
 KINDS = ["table", "trainer", "stream", "join", "hf"]
 SHORT = {("service", "table"), ("service", "trainer"), ("service", "join")}
 SHORT |= {("cluster", "table"), ("cluster", "stream")}
@@ -94,7 +94,7 @@ def require_libraries(kind):
 
 @pytest.mark.parametrize(
     ("way", "kind"),
-    [(w, k) for w in ("service", "cluster") for k in KINDS if FULL or (w, k) in SHORT],
+    [(w, k) for w in ("service", "cluster") for k in KINDS if IS_FULL or (w, k) in SHORT],
 )
 def test_fedavg_equals_the_one_written_by_hand(way, kind, request, tmp_path):
     require_libraries(kind)
@@ -123,7 +123,7 @@ def test_fedavg_equals_the_one_written_by_hand(way, kind, request, tmp_path):
         assert {row["site"]: int(row["rows"]) for row in csv.DictReader(file)} == SITES
 
 
-@pytest.mark.skipif(not FULL, reason="set WEIR_CONSORTIUM=1")
+@full
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_default_policy_is_as_accurate(kind, service, tmp_path):
     require_libraries(kind)

@@ -1,16 +1,15 @@
 """Each of the five methods in configs/pipeline.yaml changes what a PyTorch trainer learns."""
 
-import os
 import subprocess
 import sys
 from pathlib import Path
 
-import pytest
+from tiers import full
 
 import weir
 from weir.running import binary
 
-pytestmark = pytest.mark.skipif(not os.environ.get("WEIR_EFFECTS"), reason="needs WEIR_EFFECTS=1")
+pytestmark = full
 
 ROOT = Path(__file__).parents[2]
 REMOVALS = {

@@ -1,6 +1,6 @@
 """Flower apps, run by the program weir. The oracle is Flower's own loop, in this process.
 
-WEIR_FLOWER_ALL=1 compares every strategy in both APIs, and tries every refusal.
+WEIR_TESTS=full compares every strategy in both APIs, and tries every refusal.
 """
 
 import copy
@@ -20,6 +20,7 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
+from tiers import full
 
 pytest.importorskip("flwr")
 
@@ -39,7 +40,6 @@ STRATEGIES = (
     "FedAvg FedProx FedAvgM FedAdam FedYogi FedAdagrad FedMedian FedTrimmedAvg Krum".split()
 )
 WITH_COPIES = ["aggregate.kind=fedbuff", "aggregate.size=1", "evaluate.every=1"]
-full = pytest.mark.skipif(not os.environ.get("WEIR_FLOWER_ALL"), reason="needs WEIR_FLOWER_ALL=1")
 
 
 @pytest.fixture

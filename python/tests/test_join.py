@@ -9,6 +9,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from tiers import IS_FULL
 
 pytest.importorskip("torch")
 
@@ -120,8 +121,8 @@ def test_losses_are_those_of_the_script(sim, tmp_path, setting):
     for library in ["accelerate", "lightning"]:
         if not importlib.util.find_spec(library):
             pytest.skip(f"{library} is not installed")
-    if setting not in QUICK and not os.environ.get("WEIR_SETTINGS"):
-        pytest.skip("set WEIR_SETTINGS=1 for all settings")
+    if setting not in QUICK and not IS_FULL:
+        pytest.skip("set WEIR_TESTS=full for all settings")
     ended = sim(
         f"problem.command=[{sys.executable}, {SCRIPTS / 'joins_settings.py'}]",
         f"problem.args={{setting: {setting}}}",

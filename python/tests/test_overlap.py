@@ -7,11 +7,12 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from tiers import full
 
 import weir
 
 pytest.importorskip("torch")
-from sites import LOCAL_TORCHRUN, needs, run_weir
+from sites import LOCAL_TORCHRUN, run_weir
 
 SCRIPT = Path(__file__).parent / "trainers/overlaps.py"
 VERSIONS = 4
@@ -89,7 +90,7 @@ def test_cluster_with_steps_by_speed(run, tmp_path):
     assert sorted(record.updates()["steps"]) == [3] * 4 + [6] * 4
 
 
-@needs("WEIR_RANKS")
+@full
 def test_jobs_of_ddp_and_fsdp(run, tmp_path):
     command = json.dumps([*shlex.split(LOCAL_TORCHRUN), str(SCRIPT)])
     args = "problem.args={keep: true, mishaps: {batch17: kill}}"  # after the overlap of round 3
@@ -97,7 +98,7 @@ def test_jobs_of_ddp_and_fsdp(run, tmp_path):
     assert (tmp_path / "kill").exists()
 
 
-@needs("WEIR_RANKS")
+@full
 def test_every_is_refused(run):
     ended = run("problem.args={every: 4}", "clients.count=1")
     assert ended.returncode != 0 and "omit every" in ended.stderr

@@ -1,7 +1,6 @@
 """Record-level privacy: the step of DP-SGD, its noise, and the trainers that are refused."""
 
 import math
-import os
 import re
 import subprocess
 import sys
@@ -9,6 +8,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from tiers import full
 
 import weir
 from weir._protocol.notices import UnsupportedError
@@ -425,7 +425,7 @@ def test_an_update_has_the_deviation_that_epsilon_needs(config, tmp_path):
     assert abs(weights["weight"].std() / DEVIATION - 1) < 0.02
 
 
-@pytest.mark.skipif(not os.environ.get("WEIR_PRIVACY"), reason="set WEIR_PRIVACY=1")
+@full
 def test_two_cluster_runs_have_independent_noise(config, tmp_path):
     path, models = config(ONE_ROUND), []
     for name in ("first", "second"):

@@ -1,4 +1,4 @@
-"""All ranks of a job are one client. WEIR_RANKS=1 runs every library in every setting."""
+"""All ranks of a job are one client. WEIR_TESTS=full runs every library in every setting."""
 
 import contextlib
 import os
@@ -11,6 +11,7 @@ import time
 from pathlib import Path
 
 import pytest
+from tiers import full
 
 torch = pytest.importorskip("torch")
 
@@ -23,7 +24,6 @@ from sites import (
     STEPS,
     TORCHRUN,
     check_run,
-    needs,
     run_weir,
     script,
     weir_binary,
@@ -32,7 +32,6 @@ from sites import (
 
 import weir
 
-full = needs("WEIR_RANKS")
 KINDS = ["ddp", "fsdp", "hf", "lightning"]
 SIM = ["sim", "sites.yaml", "--quiet", "--out=run"]
 UP = ["up", "sites.yaml", "--quiet", "--out=run", "--set=coordinator.nodes=1"]

@@ -1,6 +1,6 @@
 """The four sites of test_consortium.py form one group. The oracle is FedAvg written by hand.
 
-WEIR_CONSORTIUM=1 adds the other kinds of trainer, a Flower app, and record-level privacy.
+WEIR_TESTS=full adds the other kinds of trainer, a Flower app, and record-level privacy.
 """
 
 import re
@@ -12,7 +12,6 @@ import numpy as np
 import pytest
 from consortium import SITES, Service, wait_for
 from test_consortium import (
-    FULL,
     KINDS,
     ROUNDS,
     fedavg_by_hand,
@@ -20,12 +19,12 @@ from test_consortium import (
     require_libraries,
     write_config,
 )
+from tiers import IS_FULL, full
 
 import weir
 
 SECURE = f"aggregate: {{secure: true}}\nstop: {{versions: {ROUNDS}}}\n"
 TRAINERS = Path(__file__).parent / "trainers"
-long = pytest.mark.skipif(not FULL, reason="set WEIR_CONSORTIUM=1")
 
 
 @pytest.fixture(scope="module")
@@ -41,7 +40,7 @@ def service(tmp_path_factory):
         yield machines
 
 
-@pytest.mark.parametrize("kind", KINDS if FULL else ["table"])
+@pytest.mark.parametrize("kind", KINDS if IS_FULL else ["table"])
 def test_one_group_equals_fedavg_written_by_hand(kind, service, tmp_path):
     require_libraries(kind)
     folder = service.train(write_config(tmp_path, kind, SECURE))
@@ -62,7 +61,7 @@ def test_one_group_equals_fedavg_written_by_hand(kind, service, tmp_path):
     assert "4 of 4 sites; masked as oslo+bern+ghent+porto" in service.run("ada", "report", folder)
 
 
-@long
+@full
 def test_a_flower_app_is_weighted_by_its_examples(service, tmp_path):
     pytest.importorskip("flwr")
     app = shutil.copytree(TRAINERS / "masked_app", tmp_path / "app")
@@ -76,7 +75,7 @@ def test_a_flower_app_is_weighted_by_its_examples(service, tmp_path):
     assert model == pytest.approx([3 * np.average(sizes / 1000, weights=sizes)], abs=1e-6)
 
 
-@long
+@full
 def test_masks_combine_with_record_level_privacy(service, tmp_path):
     pytest.importorskip("torch")
     shutil.copy(TRAINERS / "masked_private.py", tmp_path)

@@ -1,4 +1,4 @@
-"""The scripts in scripts/slurm under a real Slurm. CONTRIBUTING.md says how to set WEIR_SLURM."""
+"""The scripts in scripts/slurm under a real Slurm. CONTRIBUTING.md says how to set WEIR_TOOLS."""
 
 import contextlib
 import os
@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from tiers import find_tool, full
 
 pytest.importorskip("torch")
 
@@ -22,7 +23,7 @@ from sites import (
     write_config,
 )
 
-pytestmark = pytest.mark.skipif(not os.environ.get("WEIR_SLURM"), reason="set WEIR_SLURM")
+pytestmark = [full, pytest.mark.skipif(not find_tool("slurm"), reason="needs $WEIR_TOOLS/slurm")]
 
 HERE = Path(__file__).parent
 BATCH_SCRIPT = HERE.parents[1] / "scripts/slurm/worker.sbatch"
