@@ -93,28 +93,3 @@ func (c *hostedClient[T]) updateBlockedTime(now time.Time) {
 		c.blockedSince = now
 	}
 }
-
-// wakeup is a time at which a client needs attention.
-type wakeup[T vec.Float] struct {
-	at     time.Time
-	client *hostedClient[T]
-}
-
-// wakeupHeap is a min-heap of wakeups, ordered by time.
-type wakeupHeap[T vec.Float] []wakeup[T]
-
-func (a wakeupHeap[T]) Len() int { return len(a) }
-func (a wakeupHeap[T]) Less(i, j int) bool {
-	if order := a[i].at.Compare(a[j].at); order != 0 {
-		return order < 0
-	}
-	return a[i].client.id < a[j].client.id
-}
-func (a wakeupHeap[T]) Swap(i, j int) { a[i], a[j] = a[j], a[i] }
-func (a *wakeupHeap[T]) Push(x any)   { *a = append(*a, x.(wakeup[T])) }
-func (a *wakeupHeap[T]) Pop() any {
-	last := len(*a) - 1
-	x := (*a)[last]
-	*a = (*a)[:last]
-	return x
-}

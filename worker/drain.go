@@ -2,6 +2,7 @@ package worker
 
 import (
 	"slices"
+	"time"
 
 	"go.uber.org/zap"
 )
@@ -14,12 +15,12 @@ func (w *worker[T]) startDrain() bool {
 	if w.Drain <= 0 {
 		return false
 	}
-	w.drainDeadline, w.drainingClients = w.now().Add(w.Drain), slices.Clone(w.clients)
+	w.drainDeadline, w.drainingClients = time.Now().Add(w.Drain), slices.Clone(w.clients)
 	if w.advanceDrain() {
 		return false
 	}
 	w.Log.Info("finishing the rounds in progress before shutting down", zap.Duration("at most", w.Drain))
-	w.wakeLoopAt(w.drainDeadline)
+	w.wakeups.wakeLoopAt(w.drainDeadline)
 	return true
 }
 
@@ -35,7 +36,7 @@ func (w *worker[T]) advanceDrain() bool {
 	if len(w.drainingClients) < before {
 		w.expediteHeartbeat()
 	}
-	if late := !w.now().Before(w.drainDeadline); late && !all {
+	if late := !time.Now().Before(w.drainDeadline); late && !all {
 		w.Log.Warn("drain timed out before all rounds were finished; use a longer --drain to wait for them")
 		return true
 	}

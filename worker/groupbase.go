@@ -1,6 +1,8 @@
 package worker
 
 import (
+	"time"
+
 	"go.uber.org/zap"
 
 	"weir/protocol"
@@ -42,7 +44,7 @@ func (w *worker[T]) acquireGroupBase(c *hostedClient[T], r *activeRound[T]) bool
 	default:
 		base = newest
 	}
-	r.base, r.baseReadyAt = w.models.retain(base), w.now()
+	r.base, r.baseReadyAt = w.models.retain(base), time.Now()
 	r.downloadedBytes, w.models.unreportedDownloadBytes = w.models.unreportedDownloadBytes, 0
 	return true
 }

@@ -62,11 +62,11 @@ func (w *worker[T]) sendHeartbeat() {
 	if w.cancelHeartbeat != nil {
 		return
 	}
-	now := w.now()
+	now := time.Now()
 	w.nextHeartbeatAt = now.Add(protocol.HelloEvery / time.Duration(min(w.heartbeatsToCoverClients(), maxHeartbeatsPerInterval)))
 	// The leader's first heartbeat identifies the run, and says whether heartbeats may be split.
 	if w.subjects == (transport.Subjects{}) || len(w.clients) > protocol.MaxClients && w.lastLeaderHeartbeat.Node == "" {
-		w.wakeLoopAt(w.nextHeartbeatAt)
+		w.wakeups.wakeLoopAt(w.nextHeartbeatAt)
 		w.recordMissedHeartbeat(transport.ErrNoResponders)
 		return
 	}
@@ -78,7 +78,7 @@ func (w *worker[T]) sendHeartbeat() {
 	w.goroutines.Go(func() {
 		defer cancel()
 		answer, err := w.Conn.Request(ctx, subject, hello)
-		g.answeredAt = w.now()
+		g.answeredAt = time.Now()
 		if err == nil {
 			err = protocol.Decode(answer, &g.answer)
 		}
@@ -102,13 +102,13 @@ func (w *worker[T]) expediteHeartbeat() {
 	if w.cancelHeartbeat != nil {
 		w.urgentHeartbeatsLeft++
 	}
-	w.nextHeartbeatAt = w.now()
-	w.wakeLoopAt(w.nextHeartbeatAt)
+	w.nextHeartbeatAt = time.Now()
+	w.wakeups.wakeLoopAt(w.nextHeartbeatAt)
 }
 
 // backOffHeartbeat delays the next heartbeat, unless expediteHeartbeat has asked for it.
 func (w *worker[T]) backOffHeartbeat() {
-	if now := w.now(); w.nextHeartbeatAt.After(now) {
+	if now := time.Now(); w.nextHeartbeatAt.After(now) {
 		w.nextHeartbeatAt = now.Add(w.heartbeatBackoff.next())
 	}
 }
@@ -127,7 +127,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 	if w.joinedAt.IsZero() {
 		hello.Config, hello.Build = w.configDigest, build.Version()
 	} else {
-		hello.Joined = int64(w.now().Sub(w.joinedAt))
+		hello.Joined = int64(time.Now().Sub(w.joinedAt))
 	}
 	first, _ := slices.BinarySearchFunc(w.clients, w.nextHeartbeatClientID, func(c *hostedClient[T], id uint32) int {
 		return cmp.Compare(c.id, id)
@@ -170,8 +170,8 @@ func (w *worker[T]) fastestStepNanos() (fastest float64) {
 func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	w.cancelHeartbeat()
 	w.cancelHeartbeat = nil
-	w.heartbeatRTT += (w.now().Sub(g.sentAt) - w.heartbeatRTT) / 4
-	defer func() { w.wakeLoopAt(w.nextHeartbeatAt) }()
+	w.heartbeatRTT += (time.Now().Sub(g.sentAt) - w.heartbeatRTT) / 4
+	defer func() { w.wakeups.wakeLoopAt(w.nextHeartbeatAt) }()
 	switch {
 	case errors.Is(g.err, transport.ErrClosed):
 		return g.err
@@ -199,7 +199,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	w.handleLeaderHeartbeat(g.answer.Beat)
 	w.leaderTerm = g.answer.Term
 	if w.joinedAt.IsZero() {
-		w.joinedAt = w.now()
+		w.joinedAt = time.Now()
 		if err := w.folder.recordRun(w.Dir, g.answer.Run, g.answer.Rules); err != nil {
 			return err
 		}
@@ -227,7 +227,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	w.startTask(g.answer.Task)
 	w.nextHeartbeatClientID = g.nextClientID
 	if w.urgentHeartbeatsLeft = max(w.urgentHeartbeatsLeft-1, 0); w.urgentHeartbeatsLeft > 0 {
-		w.nextHeartbeatAt = w.now()
+		w.nextHeartbeatAt = time.Now()
 		return nil
 	}
 	if missing := g.answer.Waiting; missing != w.missingClientCount {
@@ -276,7 +276,7 @@ func (w *worker[T]) explainRefusal(s *protocol.Sync) string {
 // That process may be dead: the leader notices only when its lease expires, and every new leader
 // restarts the lease.
 func (w *worker[T]) handleNameCollision(holder string) error {
-	switch now := w.now(); {
+	switch now := time.Now(); {
 	case w.nameTakenSince.IsZero():
 		w.nameTakenSince = now
 		w.Log.Warn("another process holds this worker's name; waiting for its lease to expire", zap.String("why", holder))
@@ -290,7 +290,7 @@ func (w *worker[T]) handleNameCollision(holder string) error {
 // stallWarningDelay. The worker keeps retrying until it is stopped.
 func (w *worker[T]) recordMissedHeartbeat(err error) {
 	w.Log.Debug("no response to heartbeat", zap.Error(err))
-	now := w.now()
+	now := time.Now()
 	if w.unansweredSince.IsZero() {
 		w.unansweredSince = now
 	}
@@ -312,7 +312,7 @@ func (w *worker[T]) recordLeaderContact() {
 
 // failOverIfStalled records a failure, and switches to another server after failoverTimeout.
 func (w *worker[T]) failOverIfStalled(c transport.Conn, since *time.Time) {
-	switch now := w.now(); {
+	switch now := time.Now(); {
 	case since.IsZero():
 		*since = now
 	case now.Sub(*since) >= failoverTimeout+4*w.heartbeatRTT:

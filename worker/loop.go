@@ -2,7 +2,6 @@ package worker
 
 import (
 	"cmp"
-	"container/heap"
 	"context"
 	"errors"
 	"fmt"
@@ -51,7 +50,6 @@ type worker[T vec.Float] struct {
 	clients             []*hostedClient[T] // sorted by ID
 	clientsByID         map[uint32]*hostedClient[T]
 	sendQueue           []*hostedClient[T] // clients with a frame to publish, served in order
-	wakeups             wakeupHeap[T]      // see wakeClientAt
 	awaitingModel       []*hostedClient[T] // clients whose rounds wait for a model, longest wait first
 	models              modelCache[T]
 	downloader          downloader[T]
@@ -78,8 +76,6 @@ type worker[T vec.Float] struct {
 	cancelHeartbeat    context.CancelFunc // cancels the heartbeat in flight; nil if there is none
 	warnedSlowDownload bool               // the warning that a client waits long for a model was logged
 
-	timer                  *time.Timer
-	timerDeadline          time.Time // when timer fires; zero when nothing is due
 	nextHeartbeatAt        time.Time
 	heartbeatBackoff       backoff
 	nextHeartbeatClientID  uint32             // ID of the first client in the next heartbeat
@@ -98,6 +94,9 @@ type worker[T vec.Float] struct {
 	drainingClients        []*hostedClient[T] // the clients whose rounds the drain still waits for
 	failures               client.Failures
 	reportsOwnDatasetSizes bool // protocol.Hello.OwnSizes
+
+	wakeups wakeupQueue[T]
+	//END
 
 	ctx        context.Context // ends all goroutines //nolint:containedctx // ends with run
 	cancel     context.CancelFunc
@@ -233,8 +232,8 @@ func (w *worker[T]) run(ctx context.Context) error {
 		w.goroutines.Go(func() { w.pool.runJobs(w.ctx, w.problem.Operator()) })
 	}
 	w.goroutines.Go(func() { w.publishFrames(w.ctx) })
-	w.timer = time.NewTimer(time.Hour)
-	defer w.timer.Stop()
+	w.wakeups.timer = time.NewTimer(time.Hour)
+	defer w.wakeups.timer.Stop()
 	subscriptions, err := w.subscribe()
 	if err == nil {
 		err = w.runEventLoop(ctx)
@@ -289,7 +288,7 @@ func (w *worker[T]) subscribe() ([]transport.Subscription, error) {
 
 // runEventLoop handles events until the run has finished or ctx is done.
 func (w *worker[T]) runEventLoop(ctx context.Context) error {
-	w.lastLeaderContact = w.now()
+	w.lastLeaderContact = time.Now()
 	w.sendHeartbeat()
 	shutdown := ctx.Done()
 	for !w.finished {
@@ -316,7 +315,7 @@ func (w *worker[T]) runEventLoop(ctx context.Context) error {
 		case out <- frame:
 			<-w.frameCopied
 			err = w.recordFrameSent()
-		case <-w.timer.C:
+		case <-w.wakeups.timer.C:
 			err = w.handleTimer()
 		}
 		if err != nil {
@@ -327,53 +326,26 @@ func (w *worker[T]) runEventLoop(ctx context.Context) error {
 	return nil
 }
 
-func (w *worker[T]) now() time.Time { return time.Now() }
-
-// wakeLoopAt makes the event loop's timer fire at t or earlier.
-func (w *worker[T]) wakeLoopAt(t time.Time) {
-	if w.timerDeadline.IsZero() || t.Before(w.timerDeadline) {
-		w.timerDeadline = t
-		w.timer.Reset(time.Until(t))
-	}
-}
-
-// wakeClientAt makes the event loop advance client c at t or earlier.
-func (w *worker[T]) wakeClientAt(c *hostedClient[T], t time.Time) {
-	if c.wakeAt.IsZero() || t.Before(c.wakeAt) {
-		c.wakeAt = t
-		heap.Push(&w.wakeups, wakeup[T]{t, c})
-	}
-	w.wakeLoopAt(t)
-}
-
 // handleTimer handles everything that is due: client wakeups, heartbeats, downloads and deadlines.
 func (w *worker[T]) handleTimer() error {
-	w.timerDeadline = time.Time{}
-	now := w.now()
+	w.wakeups.timerDeadline = time.Time{}
+	now := time.Now()
 	w.warnOfSlowDownload(now)
-	for len(w.wakeups) > 0 && !now.Before(w.wakeups[0].at) {
-		a := heap.Pop(&w.wakeups).(wakeup[T])
-		if a.client.wakeAt != a.at { // a stale entry: the wakeup was moved earlier
-			continue
-		}
-		a.client.wakeAt = time.Time{}
-		if err := w.advanceClient(a.client); err != nil {
+	for c := w.wakeups.takeDueClient(now); c != nil; c = w.wakeups.takeDueClient(now) {
+		if err := w.advanceClient(c); err != nil {
 			return err
 		}
-	}
-	if len(w.wakeups) > 0 {
-		w.wakeLoopAt(w.wakeups[0].at)
 	}
 	if w.cancelHeartbeat == nil && !now.Before(w.nextHeartbeatAt) {
 		w.sendHeartbeat()
 	}
 	if w.cancelHeartbeat == nil {
-		w.wakeLoopAt(w.nextHeartbeatAt)
+		w.wakeups.wakeLoopAt(w.nextHeartbeatAt)
 	}
 	w.startDownloadIfNeeded()
 	if w.lastLeaderHeartbeat.Stopped != "" {
 		w.finished = w.finished || !now.Before(w.outcomeDeadline)
-		w.wakeLoopAt(w.outcomeDeadline)
+		w.wakeups.wakeLoopAt(w.outcomeDeadline)
 	}
 	return nil
 }
@@ -409,7 +381,7 @@ const minOutageDuration = 3 * time.Second
 // retryAfterOutage retries all requests at once if a leader heartbeat has ended an outage. Their
 // timeouts have grown meanwhile, to as much as ten seconds, and the whole run may be waiting.
 func (w *worker[T]) retryAfterOutage() {
-	now := w.now()
+	now := time.Now()
 	if now.Sub(laterTime(w.lastLeaderContact, w.downloader.reader.link.lastResponseTime())) < minOutageDuration {
 		return
 	}
@@ -422,7 +394,7 @@ func (w *worker[T]) retryAfterOutage() {
 	for _, c := range w.clients {
 		if c.sentFrames > c.ackedFrames {
 			c.resendCount, c.resendAt = 0, now
-			w.wakeClientAt(c, now)
+			w.wakeups.wakeClientAt(c, now)
 		}
 	}
 }
@@ -439,7 +411,7 @@ func (w *worker[T]) bindToRun(b protocol.Beat) (bool, error) {
 		return true, nil
 	case w.subjects == w.Subjects.WithRun(b.Run):
 		return true, nil
-	case b.Listening || w.now().Sub(w.lastLeaderContact) < protocol.Lease:
+	case b.Listening || time.Now().Sub(w.lastLeaderContact) < protocol.Lease:
 		return false, nil
 	}
 	return false, fmt.Errorf(
@@ -458,7 +430,7 @@ func (w *worker[T]) recordNewestVersion(v protocol.Newest) {
 // end.
 func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 	w.recordNewestVersion(b.Newest)
-	w.lastLeaderContact = w.now()
+	w.lastLeaderContact = time.Now()
 	if b.Term < w.lastLeaderHeartbeat.Term {
 		return
 	}
@@ -481,12 +453,12 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 		}
 		for _, c := range w.clients {
 			c.resetSendState()
-			w.wakeClientAt(c, w.now())
+			w.wakeups.wakeClientAt(c, time.Now())
 		}
 	}
 	if stopped || b.Evaluating {
-		w.outcomeDeadline = w.now().Add(finalOutcomeTimeout)
-		w.wakeLoopAt(w.outcomeDeadline)
+		w.outcomeDeadline = time.Now().Add(finalOutcomeTimeout)
+		w.wakeups.wakeLoopAt(w.outcomeDeadline)
 	}
 	if leaderChanged && w.cancelHeartbeat != nil {
 		w.cancelHeartbeat() // the old leader will not respond
@@ -535,7 +507,7 @@ func (w *worker[T]) advanceClient(c *hostedClient[T]) error {
 	w.leaveIfExhausted(c)
 	w.startRound(c)
 	w.scheduleSend(c)
-	c.updateBlockedTime(w.now())
+	c.updateBlockedTime(time.Now())
 	return nil
 }
 

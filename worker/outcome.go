@@ -25,9 +25,9 @@ func (w *worker[T]) applyClientNotification(c *hostedClient[T], n protocol.Note,
 	}
 	if n.Seq > c.Seq { // the round is now assigned, so the leader will acknowledge its frames
 		if n.Seq <= c.deliveredSeq {
-			c.ackedAt = w.now()
+			c.ackedAt = time.Now()
 		}
-		if resendAt := w.now().Add(w.resendTimeout(c)); c.outgoingUpdate != nil &&
+		if resendAt := time.Now().Add(w.resendTimeout(c)); c.outgoingUpdate != nil &&
 			c.outgoingUpdate.Seq == n.Seq && c.resendAt.After(resendAt) {
 			c.resendAt = resendAt
 		}

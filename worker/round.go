@@ -19,10 +19,10 @@ import (
 
 // startRound starts a client's next round if possible, and queues it once its base is available.
 func (w *worker[T]) startRound(c *hostedClient[T]) {
-	now := w.now()
+	now := time.Now()
 	if c.round == nil {
 		if now.Before(c.emulatedTrainingEnd) {
-			w.wakeClientAt(c, c.emulatedTrainingEnd)
+			w.wakeups.wakeClientAt(c, c.emulatedTrainingEnd)
 			return
 		}
 		if w.lastLeaderHeartbeat.Stopped != "" || w.failures.Aside(c.id) || c.isExhausted || !w.drainDeadline.IsZero() {
@@ -39,7 +39,7 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 	case r.inPool, !w.drainDeadline.IsZero(), r.base == nil && !w.acquireBaseModel(c, r):
 		return
 	case now.Before(r.baseReadyAt):
-		w.wakeClientAt(c, r.baseReadyAt)
+		w.wakeups.wakeClientAt(c, r.baseReadyAt)
 		return
 	}
 	r.inPool = true
@@ -127,7 +127,7 @@ func (w *worker[T]) acquireBaseModel(c *hostedClient[T], r *activeRound[T]) bool
 			zap.Uint32("client", c.id), zap.Uint64("round", c.Working), zap.Uint64("base", r.minBaseVersion),
 			zap.Uint64("instead", newest.Number))
 	}
-	r.base, r.baseReadyAt = w.models.retain(newest), w.now()
+	r.base, r.baseReadyAt = w.models.retain(newest), time.Now()
 	r.downloadedBytes, w.models.unreportedDownloadBytes = w.models.unreportedDownloadBytes, 0
 	if w.Emulate && !pipelined {
 		bytes := w.models.downloadBytesSince(c.lastBaseVersionPlusOne)
@@ -265,7 +265,7 @@ func (w *worker[T]) finishJob(t *roundJob[T]) error {
 // extendRoundForEmulation extends a round to the duration that it would have on the emulated
 // machine.
 func (w *worker[T]) extendRoundForEmulation(c *hostedClient[T], until time.Time) {
-	if late := w.now().Sub(until); late > 0 && !w.warnedSlowMachine {
+	if late := time.Now().Sub(until); late > 0 && !w.warnedSlowMachine {
 		w.warnedSlowMachine = true
 		w.Log.Warn("this machine is slower than the one that clients.speed describes", zap.Uint32("client", c.id), zap.Duration("by", late))
 	}

@@ -35,7 +35,7 @@ func (w *worker[T]) publishFrames(ctx context.Context) {
 			if err := link.chooseConn(&m).Publish(m.subject, b); err != nil {
 				w.Log.Debug("cannot publish a frame", zap.Uint32("client", m.client), zap.Error(err))
 			}
-			w.lastWriteUnixNanos.Store(w.now().UnixNano())
+			w.lastWriteUnixNanos.Store(time.Now().UnixNano())
 			w.writingFrame.Store(false)
 		}
 	}
@@ -59,7 +59,7 @@ func (w *worker[T]) lastWriteTime(c *hostedClient[T]) time.Time {
 	case c != w.lastSender:
 		return c.lastWriteAt
 	case w.writingFrame.Load():
-		return w.now()
+		return time.Now()
 	}
 	return time.Unix(0, w.lastWriteUnixNanos.Load())
 }
@@ -82,10 +82,10 @@ func laterTime(a, b time.Time) time.Time {
 // scheduleSend queues c's next update for publishing, as far as the send window allows. After a
 // timeout it resends from the first unacknowledged frame (go-back-N).
 func (w *worker[T]) scheduleSend(c *hostedClient[T]) {
-	now := w.now()
+	now := time.Now()
 	if u := c.Due(); u != nil && u.Seq <= c.deliveredSeq {
 		if at := c.ackedAt.Add(ackedResendTimeout); now.Before(at) {
-			w.wakeClientAt(c, at)
+			w.wakeups.wakeClientAt(c, at)
 		} else {
 			c.resetSendState()
 		}
@@ -102,7 +102,7 @@ func (w *worker[T]) scheduleSend(c *hostedClient[T]) {
 		c.frames = u.Split()
 	}
 	if ready := time.Unix(0, u.Ready); now.Before(ready) {
-		w.wakeClientAt(c, ready)
+		w.wakeups.wakeClientAt(c, ready)
 		return
 	}
 	if c.sentFrames > c.ackedFrames {
@@ -111,7 +111,7 @@ func (w *worker[T]) scheduleSend(c *hostedClient[T]) {
 			c.resendAt = now.Add(w.resendTimeout(c))
 		}
 		if now.Before(c.resendAt) {
-			w.wakeClientAt(c, c.resendAt)
+			w.wakeups.wakeClientAt(c, c.resendAt)
 		} else {
 			c.sentFrames = c.ackedFrames
 			if c.resendCount++; c.resendCount%resendsBeforeFailover == 0 {
@@ -154,7 +154,7 @@ func (w *worker[T]) nextFrame() (outgoingFrame, chan<- outgoingFrame) {
 
 // recordFrameSent records that the publisher has taken the frame from nextFrame.
 func (w *worker[T]) recordFrameSent() error {
-	c, now := w.sendQueue[0], w.now()
+	c, now := w.sendQueue[0], time.Now()
 	if w.lastSender != nil && w.lastSender != c {
 		w.lastSender.lastWriteAt = time.Unix(0, w.lastWriteUnixNanos.Load())
 	}
@@ -167,7 +167,7 @@ func (w *worker[T]) recordFrameSent() error {
 	if c.outgoingUpdate.Seq > c.Seq {
 		c.resendAt, c.ackExpectedSince = now.Add(ackedResendTimeout), time.Time{} // the leader acknowledges only assigned rounds
 	}
-	w.wakeClientAt(c, c.resendAt)
+	w.wakeups.wakeClientAt(c, c.resendAt)
 	if w.shouldCrash(afterPublish, c.id) {
 		return errSimulatedCrash
 	}
@@ -177,7 +177,7 @@ func (w *worker[T]) recordFrameSent() error {
 // applyAck records how many frames of the update the leader has. For a heartbeat response,
 // requestedAt is when the heartbeat was sent; for a pushed notification it is zero.
 func (w *worker[T]) applyAck(c *hostedClient[T], n protocol.Note, requestedAt time.Time) {
-	now := w.now()
+	now := time.Now()
 	if n.AckSeq == c.Seq && n.AckSeq <= c.deliveredSeq && int(n.Received) >= w.codec.Fragments() {
 		c.ackedAt = now // the leader still holds the update
 	}

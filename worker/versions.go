@@ -33,12 +33,12 @@ func (w *worker[T]) startDownloadIfNeeded() {
 	if w.takesTurns && w.isEvaluatingOtherVersion() { // handleTaskResult calls again
 		return
 	}
-	if w.now().Before(w.downloader.retryAt) {
-		w.wakeLoopAt(w.downloader.retryAt)
+	if time.Now().Before(w.downloader.retryAt) {
+		w.wakeups.wakeLoopAt(w.downloader.retryAt)
 		return
 	}
 	w.releaseInitialModel()
-	d := w.downloader.beginAttempt(&w.models, w.now())
+	d := w.downloader.beginAttempt(&w.models, time.Now())
 	pace := func(int) time.Duration { return 0 } // without a pipeline, acquireBaseModel emulates each client's download
 	if w.Emulate && w.Run.Local.Pipeline > 0 && !w.requiresExactBaseVersion {
 		pace = func(bytes int) time.Duration {
@@ -54,7 +54,7 @@ func (w *worker[T]) startDownloadIfNeeded() {
 
 // handleDownloadResult handles a finished download, and resumes the clients that waited for it.
 func (w *worker[T]) handleDownloadResult(d *download[T]) error {
-	if !w.downloader.endAttempt(d, &w.models, w.now()) {
+	if !w.downloader.endAttempt(d, &w.models, time.Now()) {
 		switch {
 		case errors.Is(d.err, transport.ErrClosed):
 			return d.err
