@@ -118,7 +118,7 @@ func (w *worker[T]) savePeriodicStates(newest uint64) {
 // saveBestStates saves the states for a new best version, unless the clients evaluate. The metrics
 // then do not depend on the states, and only now is the version known to be the best.
 func (w *worker[T]) saveBestStates() {
-	best, evaluated := w.lastLeaderHeartbeat.Best, w.lastLeaderHeartbeat.Evaluated
+	best, evaluated := w.leader.heartbeat.Best, w.leader.heartbeat.Evaluated
 	if best <= 1 || w.Run.Evaluate.By == "clients" {
 		return
 	}
@@ -146,14 +146,14 @@ func (a *taskRunner[T]) prepareValidations(version uint64) []problem.Validation 
 func (w *worker[T]) saveFinalStates() (err error) {
 	defer w.stateStore.writes.Wait()
 	states := w.clientStates()
-	if w.lastLeaderHeartbeat.Stopped == "" || len(states) == 0 {
+	if w.leader.heartbeat.Stopped == "" || len(states) == 0 {
 		return nil
 	}
-	w.savePeriodicStates(w.lastLeaderHeartbeat.Version)
+	w.savePeriodicStates(w.leader.heartbeat.Version)
 	if w.Run.Evaluate.By == "clients" || w.Run.Checkpoint.Best != "" {
 		w.stateStore.writes.Wait()
-		states = w.stateStore.saveStatesOncePerVersion(w.lastLeaderHeartbeat.Version, states)
-		w.stateStore.prune(w.lastLeaderHeartbeat.Best, w.lastLeaderHeartbeat.Evaluated)
+		states = w.stateStore.saveStatesOncePerVersion(w.leader.heartbeat.Version, states)
+		w.stateStore.prune(w.leader.heartbeat.Best, w.leader.heartbeat.Evaluated)
 	}
 	for client, state := range states {
 		err = errors.Join(err, record.WriteState(w.Dir, client, state))

@@ -55,25 +55,25 @@ func (p *trainingPool[T]) runRound(t *roundJob[T], operator problem.Operator[T],
 
 // wantsFinalModel reports whether the trainers get the run's result, as far as that is known.
 func (w *worker[T]) wantsFinalModel() bool {
-	return w.problem.Describe().WantsFinalModel && replica.HasResult(w.lastLeaderHeartbeat.Stopped)
+	return w.problem.Describe().WantsFinalModel && replica.HasResult(w.leader.heartbeat.Stopped)
 }
 
 // lacksFinalModel reports whether the nodes must keep running for this worker after the run stops.
 func (w *worker[T]) lacksFinalModel() bool {
-	b, newest := &w.lastLeaderHeartbeat, w.models.newest
+	b, newest := &w.leader.heartbeat, w.models.newest
 	return w.wantsFinalModel() && (b.Stopped == "" || newest == nil || newest.Number < b.Version)
 }
 
 // requestFinalModel starts the download of a stopped run's model, if the trainers want it.
 func (w *worker[T]) requestFinalModel() {
-	if w.lastLeaderHeartbeat.Stopped == "" || !w.wantsFinalModel() {
+	if w.leader.heartbeat.Stopped == "" || !w.wantsFinalModel() {
 		return
 	}
 	if !IsEnding(w.Dir) {
 		_ = os.WriteFile(filepath.Join(w.Dir, endingFile), nil, 0o666) // without it, a supervisor terminates the scripts, which is logged
 	}
 	if w.lacksFinalModel() && !w.mustEvaluationWait() {
-		w.requireVersion(w.lastLeaderHeartbeat.Version)
+		w.requireVersion(w.leader.heartbeat.Version)
 	}
 }
 

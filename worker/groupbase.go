@@ -58,7 +58,7 @@ func (w *worker[T]) fetchGroupBase(c *hostedClient[T]) {
 	d := baseDownload[T]{client: c, version: w.models.retain(w.models.allocate())}
 	d.version.Number = c.group.base
 	runner := taskRunner[T]{
-		w: w, leaderHeartbeatAtStart: w.lastLeaderHeartbeat, subjects: w.subjects,
+		w: w, leaderHeartbeatAtStart: w.leader.heartbeat, subjects: w.leader.subjects,
 		result: protocol.Result{Task: protocol.Task{Evaluate: d.version.Number + 1}},
 	}
 	w.goroutines.Go(func() {

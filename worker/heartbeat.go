@@ -65,14 +65,14 @@ func (w *worker[T]) sendHeartbeat() {
 	now := time.Now()
 	w.nextHeartbeatAt = now.Add(protocol.HelloEvery / time.Duration(min(w.heartbeatsToCoverClients(), maxHeartbeatsPerInterval)))
 	// The leader's first heartbeat identifies the run, and says whether heartbeats may be split.
-	if w.subjects == (transport.Subjects{}) || len(w.clients) > protocol.MaxClients && w.lastLeaderHeartbeat.Node == "" {
+	if w.leader.subjects == (transport.Subjects{}) || len(w.clients) > protocol.MaxClients && w.leader.heartbeat.Node == "" {
 		w.wakeups.wakeLoopAt(w.nextHeartbeatAt)
 		w.recordMissedHeartbeat(transport.ErrNoResponders)
 		return
 	}
 	next := w.buildHeartbeat(false)
 	g := &heartbeatExchange{sentAt: now, nextClientID: next.Until}
-	hello, subject := protocol.Encode(next), w.subjects.Hello()
+	hello, subject := protocol.Encode(next), w.leader.subjects.Hello()
 	ctx, cancel := context.WithTimeout(w.ctx, min(minHeartbeatTimeout+4*w.heartbeatRTT, maxHeartbeatTimeout))
 	w.cancelHeartbeat = cancel
 	w.goroutines.Go(func() {
@@ -90,7 +90,7 @@ func (w *worker[T]) sendHeartbeat() {
 // heartbeatsToCoverClients returns the number of heartbeats needed to list all clients. A leader of
 // the first release needs them in a single heartbeat, as far as they fit.
 func (w *worker[T]) heartbeatsToCoverClients() int {
-	if !w.lastLeaderHeartbeat.Parts {
+	if !w.leader.heartbeat.Parts {
 		return 1
 	}
 	return 1 + (len(w.clients)-1)/protocol.MaxClients
@@ -119,7 +119,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 		w.nextHeartbeatClientID = 0
 	}
 	hello := protocol.Hello{
-		Newest: w.newestKnownVersion, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:], Clock: w.clockSample,
+		Newest: w.leader.newestKnownVersion, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:], Clock: w.clockSample,
 		Leaving: leaving, Problem: w.problemDigest, OwnSizes: w.reportsOwnDatasetSizes,
 		From: w.nextHeartbeatClientID, Step: w.fastestStepNanos(),
 		Rules: ledger.NewestRules, LacksFinalModel: w.lacksFinalModel(), Group: w.describeGroupMember(),
@@ -139,7 +139,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 		if c.hasLeft && !leaving {
 			continue
 		}
-		if w.lastLeaderHeartbeat.Parts && len(hello.Clients) == protocol.MaxClients {
+		if w.leader.heartbeat.Parts && len(hello.Clients) == protocol.MaxClients {
 			hello.Until = c.id
 			break
 		}
@@ -186,7 +186,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		return wrapRefusal(&RefusedError{w.Name, w.explainRefusal(&g.answer)}, &g.answer)
 	case g.answer.Taken != "":
 		return w.handleNameCollision(g.answer.Taken)
-	case g.answer.Term < w.lastLeaderHeartbeat.Term: // a response from a deposed leader
+	case g.answer.Term < w.leader.heartbeat.Term: // a response from a deposed leader
 		w.backOffHeartbeat()
 		return nil
 	}
@@ -197,13 +197,13 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	w.recordLeaderContact()
 	w.nameTakenSince = time.Time{}
 	w.handleLeaderHeartbeat(g.answer.Beat)
-	w.leaderTerm = g.answer.Term
+	w.leader.term = g.answer.Term
 	if w.joinedAt.IsZero() {
 		w.joinedAt = time.Now()
 		if err := w.folder.recordRun(w.Dir, g.answer.Run, g.answer.Rules); err != nil {
 			return err
 		}
-		w.Log.Info("joined the run", zap.String("leader", w.lastLeaderHeartbeat.Node), zap.Uint64("version", w.lastLeaderHeartbeat.Version),
+		w.Log.Info("joined the run", zap.String("leader", w.leader.heartbeat.Node), zap.Uint64("version", w.leader.heartbeat.Version),
 			zap.Int("clients", len(w.clients)))
 	}
 	if g.answer.Rival != "" {
@@ -323,12 +323,12 @@ func (w *worker[T]) failOverIfStalled(c transport.Conn, since *time.Time) {
 
 // leaveRun tells the leader that the worker is exiting.
 func (w *worker[T]) leaveRun() {
-	if w.joinedAt.IsZero() || w.lastLeaderHeartbeat.Stopped != "" {
+	if w.joinedAt.IsZero() || w.leader.heartbeat.Stopped != "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()
-	_, err := w.Conn.Request(ctx, w.subjects.Hello(), protocol.Encode(w.buildHeartbeat(true)))
+	_, err := w.Conn.Request(ctx, w.leader.subjects.Hello(), protocol.Encode(w.buildHeartbeat(true)))
 	w.Log.Info("left the run", zap.Error(err))
 }
 

@@ -22,7 +22,7 @@ func TestHellosNameEveryClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	for parts, want := range map[bool]int{false: 1, true: 3} {
-		w.lastLeaderHeartbeat.Parts = parts
+		w.leader.heartbeat.Parts = parts
 		next, hellos := uint32(0), 0
 		for done := false; !done; hellos++ {
 			h := w.buildHeartbeat(false)

@@ -40,25 +40,20 @@ type worker[T vec.Float] struct {
 	runFastestStepNanos        float64 // step time of the run's fastest client, for local.steps_by_speed; 0 is unknown
 	requiresExactBaseVersion   bool    // with clients.durations, a round starts from exactly its assigned base version
 
-	folder             folderInfo
-	subjects           transport.Subjects // the subjects of the worker's run; zero while the run is unknown
-	newestKnownVersion protocol.Newest    // the newest version that the worker has heard of
-	leaderTerm         uint64             // raft term of the last leader that answered a heartbeat; only it is sent updates
-	lastLeaderContact  time.Time          // when the last message from the run's leader arrived
-	nameTakenSince     time.Time          // when this leader first said that another process has the worker's name; or zero
+	folder         folderInfo
+	nameTakenSince time.Time // when this leader first said that another process has the worker's name; or zero
 
-	clients             []*hostedClient[T] // sorted by ID
-	clientsByID         map[uint32]*hostedClient[T]
-	sendQueue           []*hostedClient[T] // clients with a frame to publish, served in order
-	awaitingModel       []*hostedClient[T] // clients whose rounds wait for a model, longest wait first
-	models              modelCache[T]
-	downloader          downloader[T]
-	lastLeaderHeartbeat protocol.Beat // the leader's latest heartbeat
-	missingClientCount  int           // number of clients that the run waits for before it starts
-	joinedAt            time.Time     // zero until the leader admits the worker
-	finished            bool          // the run has stopped, and all outcomes are known or no longer awaited
-	frozenWarning       sync.Once
-	warnedSlowMachine   bool // the warning that this machine is slower than the emulated one was logged
+	clients            []*hostedClient[T] // sorted by ID
+	clientsByID        map[uint32]*hostedClient[T]
+	sendQueue          []*hostedClient[T] // clients with a frame to publish, served in order
+	awaitingModel      []*hostedClient[T] // clients whose rounds wait for a model, longest wait first
+	models             modelCache[T]
+	downloader         downloader[T]
+	missingClientCount int       // number of clients that the run waits for before it starts
+	joinedAt           time.Time // zero until the leader admits the worker
+	finished           bool      // the run has stopped, and all outcomes are known or no longer awaited
+	frozenWarning      sync.Once
+	warnedSlowMachine  bool // the warning that this machine is slower than the emulated one was logged
 
 	currentTask  protocol.Task // the latest task from the leader
 	taskResults  chan taskResult[T]
@@ -96,6 +91,7 @@ type worker[T vec.Float] struct {
 	reportsOwnDatasetSizes bool // protocol.Hello.OwnSizes
 
 	wakeups wakeupQueue[T]
+	leader  leaderView
 	//END
 
 	ctx        context.Context // ends all goroutines //nolint:containedctx // ends with run
@@ -174,13 +170,14 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	if !local.Unweighted {
 		w.pool.clientSamples = local.Samples
 	}
+	w.connectComponents()
 	if err := w.restoreClients(); err != nil {
 		return nil, err
 	}
 	if modelBytes >= largeModelBytes {
 		debug.FreeOSMemory() // the state files were read whole
 	}
-	w.stateStore = &stateStore{dir: w.Dir, run: &w.Run, log: w.Log, lastPeriodicCheckVersion: w.newestKnownVersion.Version}
+	w.stateStore = &stateStore{dir: w.Dir, run: &w.Run, log: w.Log, lastPeriodicCheckVersion: w.leader.newestKnownVersion.Version}
 	ordinary := d.Ordinary()
 	for _, c := range w.clients {
 		c.Ordinary = ordinary(c.id)
@@ -194,6 +191,11 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	return w, nil
 }
 
+// connectComponents gives each component the parts of the worker that it needs.
+func (w *worker[T]) connectComponents() {
+	w.leader = leaderView{cfg: &w.Config}
+}
+
 // restoreClients reads worker.json and the clients' state files.
 func (w *worker[T]) restoreClients() error {
 	var err error
@@ -202,7 +204,7 @@ func (w *worker[T]) restoreClients() error {
 	}
 	os.Remove(filepath.Join(w.Dir, endingFile)) //nolint:errcheck // only a killed worker leaves it
 	if w.folder.Run != "" {
-		w.subjects = w.Subjects.WithRun(w.folder.Run)
+		w.leader.subjects = w.Subjects.WithRun(w.folder.Run)
 	}
 	for _, id := range slices.Sorted(slices.Values(w.Clients)) {
 		c := &hostedClient[T]{id: id}
@@ -212,7 +214,7 @@ func (w *worker[T]) restoreClients() error {
 		}
 		if s != nil {
 			c.Client = s.Client
-			w.recordNewestVersion(s.newestKnownVersion)
+			w.leader.recordNewestVersion(s.newestKnownVersion)
 			if n := len(c.Pending); n > 0 { // these rounds are not run again, and need no base
 				c.lastRoundWithBaseModel = c.Pending[n-1].Seq
 			}
@@ -288,7 +290,7 @@ func (w *worker[T]) subscribe() ([]transport.Subscription, error) {
 
 // runEventLoop handles events until the run has finished or ctx is done.
 func (w *worker[T]) runEventLoop(ctx context.Context) error {
-	w.lastLeaderContact = time.Now()
+	w.leader.lastContact = time.Now()
 	w.sendHeartbeat()
 	shutdown := ctx.Done()
 	for !w.finished {
@@ -322,7 +324,7 @@ func (w *worker[T]) runEventLoop(ctx context.Context) error {
 			return err
 		}
 	}
-	w.Log.Info("the run has stopped", zap.String("by", w.lastLeaderHeartbeat.Stopped), zap.Uint64("version", w.lastLeaderHeartbeat.Version))
+	w.Log.Info("the run has stopped", zap.String("by", w.leader.heartbeat.Stopped), zap.Uint64("version", w.leader.heartbeat.Version))
 	return nil
 }
 
@@ -343,7 +345,7 @@ func (w *worker[T]) handleTimer() error {
 		w.wakeups.wakeLoopAt(w.nextHeartbeatAt)
 	}
 	w.startDownloadIfNeeded()
-	if w.lastLeaderHeartbeat.Stopped != "" {
+	if w.leader.heartbeat.Stopped != "" {
 		w.finished = w.finished || !now.Before(w.outcomeDeadline)
 		w.wakeups.wakeLoopAt(w.outcomeDeadline)
 	}
@@ -354,7 +356,7 @@ func (w *worker[T]) handleTimer() error {
 func (w *worker[T]) handleMessage(m any) error {
 	switch m := m.(type) {
 	case protocol.Beat:
-		isOwnRun, err := w.bindToRun(m)
+		isOwnRun, err := w.leader.bindToRun(m)
 		if isOwnRun {
 			w.retryAfterOutage()
 			w.handleLeaderHeartbeat(m)
@@ -363,7 +365,7 @@ func (w *worker[T]) handleMessage(m any) error {
 	case baseDownload[T]:
 		return w.handleBaseDownload(m)
 	case protocol.Notes:
-		w.recordNewestVersion(m.Newest)
+		w.leader.recordNewestVersion(m.Newest)
 		w.startTask(m.Task)
 		for _, n := range m.Clients {
 			if err := w.handleClientNote(n, nil); err != nil {
@@ -382,7 +384,7 @@ const minOutageDuration = 3 * time.Second
 // timeouts have grown meanwhile, to as much as ten seconds, and the whole run may be waiting.
 func (w *worker[T]) retryAfterOutage() {
 	now := time.Now()
-	if now.Sub(laterTime(w.lastLeaderContact, w.downloader.reader.link.lastResponseTime())) < minOutageDuration {
+	if now.Sub(laterTime(w.leader.lastContact, w.downloader.reader.link.lastResponseTime())) < minOutageDuration {
 		return
 	}
 	w.downloader.retryNow()
@@ -399,52 +401,17 @@ func (w *worker[T]) retryAfterOutage() {
 	}
 }
 
-// bindToRun binds the worker to the run of the first leader heartbeat, and reports whether b is
-// from that run. It returns an error if that run is gone and another run has taken its name.
-func (w *worker[T]) bindToRun(b protocol.Beat) (bool, error) {
-	known := w.subjects != transport.Subjects{}
-	switch {
-	case !known && b.Listening:
-		return false, nil
-	case !known:
-		w.subjects = w.Subjects.WithRun(b.Run)
-		return true, nil
-	case w.subjects == w.Subjects.WithRun(b.Run):
-		return true, nil
-	case b.Listening || time.Now().Sub(w.lastLeaderContact) < protocol.Lease:
-		return false, nil
-	}
-	return false, fmt.Errorf(
-		"%w: %s belongs to an earlier run that has no leader, not to the run that %s leads; give every run its own name or --dir",
-		ErrState, w.Dir, b.Node)
-}
-
-// recordNewestVersion remembers the newest model version that the worker has heard of.
-func (w *worker[T]) recordNewestVersion(v protocol.Newest) {
-	if v.Version > w.newestKnownVersion.Version && v.Proof != "" {
-		w.newestKnownVersion = v
-	}
-}
-
 // handleLeaderHeartbeat applies a leader's heartbeat, and handles leader failover and the run's
 // end.
 func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
-	w.recordNewestVersion(b.Newest)
-	w.lastLeaderContact = time.Now()
-	if b.Term < w.lastLeaderHeartbeat.Term {
+	change, isCurrent := w.leader.recordHeartbeat(b)
+	if !isCurrent {
 		return
 	}
-	leaderChanged := b.Term != w.lastLeaderHeartbeat.Term || b.Node != w.lastLeaderHeartbeat.Node
-	stopped := w.lastLeaderHeartbeat.Stopped == "" && b.Stopped != "" || w.lastLeaderHeartbeat.Evaluating && !b.Evaluating
-	if w.lastLeaderHeartbeat.Stopped != "" {
-		b.Stopped = w.lastLeaderHeartbeat.Stopped
-	}
-	b.Version = max(b.Version, w.lastLeaderHeartbeat.Version)
-	newBest := b.Best > w.lastLeaderHeartbeat.Best
-	if w.lastLeaderHeartbeat = b; newBest {
+	if change.hasNewBest {
 		w.saveBestStates()
 	}
-	if leaderChanged {
+	if change.hasNewLeader {
 		w.Log.Info("following a new leader", zap.String("node", b.Node), zap.Uint64("term", b.Term))
 		w.connectToLeader(b.Node)
 		w.nameTakenSince = time.Time{}
@@ -456,17 +423,17 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 			w.wakeups.wakeClientAt(c, time.Now())
 		}
 	}
-	if stopped || b.Evaluating {
+	if change.hasStopped || b.Evaluating {
 		w.outcomeDeadline = time.Now().Add(finalOutcomeTimeout)
 		w.wakeups.wakeLoopAt(w.outcomeDeadline)
 	}
-	if leaderChanged && w.cancelHeartbeat != nil {
+	if change.hasNewLeader && w.cancelHeartbeat != nil {
 		w.cancelHeartbeat() // the old leader will not respond
 	}
-	if leaderChanged || stopped {
+	if change.hasNewLeader || change.hasStopped {
 		w.expediteHeartbeat()
 	}
-	w.prefetchVersion(b.Version)
+	w.prefetchVersion(w.leader.heartbeat.Version)
 	w.requestFinalModel()
 }
 
@@ -523,7 +490,7 @@ func (w *worker[T]) saveClients() error {
 		if !c.hasUnsavedState || c.feedbackMemoryInvalid || c.isEncodingUpdate || c.Memory == nil {
 			continue
 		}
-		state := savedClient[T]{c.Client, w.newestKnownVersion}
+		state := savedClient[T]{c.Client, w.leader.newestKnownVersion}
 		if err := state.save(w.Dir, w.configYAML, c.id); err != nil {
 			errs = append(errs, fmt.Errorf("client %d: writing its state file: %w", c.id, err))
 		}

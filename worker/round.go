@@ -25,7 +25,7 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 			w.wakeups.wakeClientAt(c, c.emulatedTrainingEnd)
 			return
 		}
-		if w.lastLeaderHeartbeat.Stopped != "" || w.failures.Aside(c.id) || c.isExhausted || !w.drainDeadline.IsZero() {
+		if w.leader.heartbeat.Stopped != "" || w.failures.Aside(c.id) || c.isExhausted || !w.drainDeadline.IsZero() {
 			return
 		}
 		seq, ok := c.Begin()
@@ -197,7 +197,7 @@ func (w *worker[T]) releaseVersions(t *roundJob[T]) {
 
 // requestEncoding hands the client's current feedback memory to the pool, to encode a round.
 func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
-	w.savePeriodicStates(max(w.newestKnownVersion.Version, t.base.Number))
+	w.savePeriodicStates(max(w.leader.newestKnownVersion.Version, t.base.Number))
 	c.isEncodingUpdate = true
 	r := c.round
 	report := protocol.Report{
@@ -211,7 +211,7 @@ func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
 		report.Queued = int64(t.startedAt.Sub(r.baseReadyAt))
 	}
 	c.Follow()
-	state := savedClient[T]{c.Client, w.newestKnownVersion}
+	state := savedClient[T]{c.Client, w.leader.newestKnownVersion}
 	state.Pending = slices.Clip(state.Pending) // the pool appends the new update to its own copy
 	t.encodeInput <- encodeInput[T]{state, report}
 	c.blockedTime, c.returnedUpdates = 0, 0

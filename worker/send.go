@@ -133,7 +133,7 @@ func (c *hostedClient[T]) canPublish() bool {
 // nextFrame returns the next frame and the channel to send it on, which is nil if there is no
 // frame. Updates are not interleaved, so that the first arrives early.
 func (w *worker[T]) nextFrame() (outgoingFrame, chan<- outgoingFrame) {
-	for len(w.sendQueue) > 0 && w.leaderTerm == w.lastLeaderHeartbeat.Term {
+	for len(w.sendQueue) > 0 && w.leader.term == w.leader.heartbeat.Term {
 		if c := w.sendQueue[0]; c.canPublish() {
 			f := protocol.Frame{Bytes: c.frames[c.sentFrames]}
 			if c.sentFrames == 0 {
@@ -142,8 +142,8 @@ func (w *worker[T]) nextFrame() (outgoingFrame, chan<- outgoingFrame) {
 				}
 			}
 			return outgoingFrame{
-				client: c.id, subject: w.subjects.Update(c.id, w.folder.Processes[0]), frame: f,
-				leader: w.lastLeaderHeartbeat.Node, opensWindow: c.sentFrames == c.ackedFrames,
+				client: c.id, subject: w.leader.subjects.Update(c.id, w.folder.Processes[0]), frame: f,
+				leader: w.leader.heartbeat.Node, opensWindow: c.sentFrames == c.ackedFrames,
 			}, w.outgoing
 		}
 		w.sendQueue[0].inSendQueue = false

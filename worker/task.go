@@ -50,7 +50,7 @@ func (w *worker[T]) startTask(t protocol.Task) {
 	}
 	w.runningTask = t
 	a := taskRunner[T]{
-		w: w, leaderHeartbeatAtStart: w.lastLeaderHeartbeat, subjects: w.subjects,
+		w: w, leaderHeartbeatAtStart: w.leader.heartbeat, subjects: w.leader.subjects,
 		result: protocol.Result{Process: w.folder.Processes[0], Task: t},
 	}
 	if t.Evaluate > 0 && w.Run.Evaluate.By == "clients" {

@@ -29,5 +29,5 @@ func (w *worker[T]) connectToLeader(node string) {
 
 // leaderConn returns the connection that the next update takes.
 func (w *worker[T]) leaderConn() transport.Conn {
-	return transport.ConnTo(w.Bulk, w.lastLeaderHeartbeat.Node)
+	return transport.ConnTo(w.Bulk, w.leader.heartbeat.Node)
 }

@@ -45,7 +45,7 @@ func (w *worker[T]) startDownloadIfNeeded() {
 			return time.Duration(w.fleet.Down(w.Clients[0], d.request.AtLeast, bytes))
 		}
 	}
-	subjects := w.subjects
+	subjects := w.leader.subjects
 	w.goroutines.Go(func() {
 		w.downloader.reader.fetchVersion(w.ctx, w.Conn, subjects, d, pace)
 		w.downloader.results <- d
@@ -69,7 +69,7 @@ func (w *worker[T]) handleDownloadResult(d *download[T]) error {
 		w.startDownloadIfNeeded()
 		return nil
 	}
-	if w.lastLeaderHeartbeat.Stopped != "" && w.wantsFinalModel() {
+	if w.leader.heartbeat.Stopped != "" && w.wantsFinalModel() {
 		w.expediteHeartbeat() // the nodes wait for this download
 	}
 	w.startTask(w.currentTask)
