@@ -236,3 +236,25 @@ func sleep(ctx context.Context, d time.Duration) error {
 		return nil
 	}
 }
+
+// downloadParts downloads numbered parts one after another. Nodes of the first release ignore From
+// and Most, and send whole frames.
+func (l *downloadLink) downloadParts(ctx context.Context, from downloadSource, end int, sink downloadSink) error {
+	for p := from.part; p.From < end && !sink.isComplete(); p.Part++ {
+		p.Most = l.pieceSize()
+		began := time.Now()
+		b, err := l.request(ctx, from.conn, from.subject, protocol.Encode(p), maxPieceTimeout)
+		if err != nil {
+			return err
+		}
+		if len(b) == 0 {
+			return errModelVersionEvicted
+		}
+		l.recordPiece(len(b), time.Since(began))
+		if err := sink.write(b); err != nil {
+			return err
+		}
+		p.From += len(b)
+	}
+	return nil
+}

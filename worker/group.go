@@ -85,14 +85,6 @@ type maskedRound[T vec.Float] struct {
 	offers  []mask.Offer      // set by the event loop before it requests the encoding
 }
 
-// hashRunDefinition returns mask.Context.Run. A worker takes defaults, the semantics version and a
-// table's schema from the leader. The digest covers these too: a leader that gave the other members
-// a learning rate of 0 would otherwise read one member's update from the sum. A worker of 0.4.0 is told
-// its own semantics version in a later run, so later versions are covered by mask.Context.Orders.
-func (w *worker[T]) hashRunDefinition() [sha256.Size]byte {
-	return sha256.Sum256(fmt.Appendln(nil, w.pool.group.Bundle, w.configDigest, w.problemDigest, min(w.Run.Rules(), ledger.RulesV5)))
-}
-
 // prepareOffer applies the site's limits to a successful round, and draws the key of its update.
 func (p *trainingPool[T]) prepareOffer(t *roundJob[T], delta []T) error {
 	if err := client.Validate(&t.report, nil, delta); err != nil && !p.privacy.Enabled() { // a private run's loss decides nothing

@@ -11,11 +11,9 @@ import (
 	"go.uber.org/zap"
 
 	"weir/client"
-	"weir/config"
 	"weir/internal/build"
 	"weir/internal/semantics"
 	"weir/ledger"
-	"weir/problem/program"
 	"weir/protocol"
 	"weir/transport"
 )
@@ -120,12 +118,12 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 	}
 	hello := protocol.Hello{
 		Newest: w.leader.newestKnownVersion, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:], Clock: w.clockSample,
-		Leaving: leaving, Problem: w.problemDigest, OwnSizes: w.reportsOwnDatasetSizes,
+		Leaving: leaving, Problem: w.identity.problemDigest, OwnSizes: w.identity.reportsOwnDatasetSizes,
 		From: w.nextHeartbeatClientID, Step: w.fastestStepNanos(),
 		Rules: ledger.NewestRules, LacksFinalModel: w.lacksFinalModel(), Group: w.describeGroupMember(),
 	}
 	if w.joinedAt.IsZero() {
-		hello.Config, hello.Build = w.configDigest, build.Version()
+		hello.Config, hello.Build = w.identity.configDigest, build.Version()
 	} else {
 		hello.Joined = int64(time.Now().Sub(w.joinedAt))
 	}
@@ -145,7 +143,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 		}
 		c.seqAtHeartbeat = c.Seq
 		hello.Clients = append(hello.Clients, protocol.Member{
-			Client: c.id, Samples: uint64(w.description.Samples[c.id]),
+			Client: c.id, Samples: uint64(w.identity.description.Samples[c.id]),
 			Cycle: w.expectedCycleNanosByClient[c.id], Held: c.lastRoundWithBaseModel,
 		})
 	}
@@ -179,11 +177,11 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		w.backOffHeartbeat()
 		w.recordMissedHeartbeat(g.err)
 		return nil
-	case g.answer.Refused != "" && (w.adoptLegacyDigest(&g.answer) || w.declareOwnDatasetSizes(&g.answer)):
+	case g.answer.Refused != "" && (w.identity.adoptLegacyDigest(&g.answer) || w.identity.declareOwnDatasetSizes(&g.answer)):
 		w.expediteHeartbeat()
 		return nil
 	case g.answer.Refused != "":
-		return wrapRefusal(&RefusedError{w.Name, w.explainRefusal(&g.answer)}, &g.answer)
+		return wrapRefusal(&RefusedError{w.Name, w.identity.explainRefusal(&g.answer)}, &g.answer)
 	case g.answer.Taken != "":
 		return w.handleNameCollision(g.answer.Taken)
 	case g.answer.Term < w.leader.heartbeat.Term: // a response from a deposed leader
@@ -215,7 +213,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		c.Paced = client.IsPaced(g.answer.Rules, w.Run.Aggregate.Policy, c.Pipeline, w.requiresExactBaseVersion)
 	}
 	w.runFastestStepNanos = g.answer.Step
-	if err := w.description.CompareFrozen(g.answer.Frozen); err != nil {
+	if err := w.identity.description.CompareFrozen(g.answer.Frozen); err != nil {
 		w.frozenWarning.Do(func() { w.trainerLog.Warn(err.Error()) })
 	}
 	w.clockSample = protocol.Exchange{Time: g.answer.Time, Sent: g.sentAt.UnixNano(), Heard: g.answeredAt.UnixNano()}
@@ -237,39 +235,6 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	// The responses carried every client's final outcomes.
 	w.finished = g.answer.Stopped != "" && !g.answer.Evaluating && !w.lacksFinalModel()
 	return nil
-}
-
-// declareOwnDatasetSizes lets a trainer with its own data take part. Such a trainer knows only the
-// data sizes of its own clients, so its problem may differ from the run's in these sizes alone. It
-// reports whether the worker should retry with the new declaration.
-func (w *worker[T]) declareOwnDatasetSizes(s *protocol.Sync) bool {
-	own := *w.description
-	_, isProgram := w.Run.Problem.Config.(program.Config)
-	if s.Problem == nil || w.reportsOwnDatasetSizes || !isProgram || own.Unweighted || s.Problem.Unweighted || s.RunRules == nil {
-		return false
-	}
-	if own.Samples = s.Problem.Samples; own.Digest() != s.Problem.Digest() {
-		return false
-	}
-	w.Log.Info("this worker's data sizes differ from those in the run's problem description; weighting its clients by their own sizes")
-	w.problemDigest, w.reportsOwnDatasetSizes = own.Digest(), true
-	return true
-}
-
-// explainRefusal returns why the leader refused the worker, with the first difference it can find.
-func (w *worker[T]) explainRefusal(s *protocol.Sync) string {
-	if s.Config != "" {
-		if _, err := w.Run.Inherit([]byte(s.Config), w.Run.Rules()); err != nil { // the error names a key that the worker's config sets
-			return s.Refused + ": " + err.Error()
-		}
-		if differs := config.Differences([]byte(s.Config), []byte(w.configYAML)); len(differs) > 0 {
-			return s.Refused + ": " + differs[0]
-		}
-	}
-	if s.Problem != nil {
-		return s.Refused + ": " + w.description.Difference(s.Problem)
-	}
-	return s.Refused
 }
 
 // handleNameCollision waits while the leader says that another process holds this worker's name.

@@ -29,11 +29,7 @@ import (
 type worker[T vec.Float] struct {
 	Config
 	trainerLog                 *zap.Logger // for errors and warnings about the trainer program
-	configYAML                 string      // the run's config
-	configDigest               string      // digest of configYAML
-	problemDigest              string      // digest of the problem's description
 	problem                    problem.Problem[T]
-	description                *problem.Description // what the run may know of the problem
 	codec                      *compress.Codec[T]
 	fleet                      *fleet.Fleet
 	expectedCycleNanosByClient []int64 // expected cycle time by client; 0 is unknown
@@ -71,27 +67,27 @@ type worker[T vec.Float] struct {
 	cancelHeartbeat    context.CancelFunc // cancels the heartbeat in flight; nil if there is none
 	warnedSlowDownload bool               // the warning that a client waits long for a model was logged
 
-	nextHeartbeatAt        time.Time
-	heartbeatBackoff       backoff
-	nextHeartbeatClientID  uint32             // ID of the first client in the next heartbeat
-	urgentHeartbeatsLeft   int                // heartbeats still to be sent without a pause
-	heartbeatRTT           time.Duration      // exponential moving average (EMA) of a heartbeat's round-trip time
-	clockSample            protocol.Exchange  // timestamps of the last heartbeat, for clock synchronisation
-	unansweredSince        time.Time          // when heartbeats began to go unanswered; zero otherwise
-	heartbeatFailSince     time.Time          // when heartbeats began to fail on Conn's current server; or zero
-	avgAckDelay            time.Duration      // EMA of the time from writing frames to their acknowledgement
-	writingFrame           atomic.Bool        // a frame is being written to the connection
-	lastWriteUnixNanos     atomic.Int64       // when the last write ended
-	lastSender             *hostedClient[T]   // the client whose frame was passed to the publisher last
-	warnedNoLeader         bool               // the warning about unanswered heartbeats was logged
-	outcomeDeadline        time.Time          // when the worker stops waiting for the last outcomes of a stopped run
-	drainDeadline          time.Time          // when a draining worker exits at the latest; zero unless it is draining
-	drainingClients        []*hostedClient[T] // the clients whose rounds the drain still waits for
-	failures               client.Failures
-	reportsOwnDatasetSizes bool // protocol.Hello.OwnSizes
+	nextHeartbeatAt       time.Time
+	heartbeatBackoff      backoff
+	nextHeartbeatClientID uint32             // ID of the first client in the next heartbeat
+	urgentHeartbeatsLeft  int                // heartbeats still to be sent without a pause
+	heartbeatRTT          time.Duration      // exponential moving average (EMA) of a heartbeat's round-trip time
+	clockSample           protocol.Exchange  // timestamps of the last heartbeat, for clock synchronisation
+	unansweredSince       time.Time          // when heartbeats began to go unanswered; zero otherwise
+	heartbeatFailSince    time.Time          // when heartbeats began to fail on Conn's current server; or zero
+	avgAckDelay           time.Duration      // EMA of the time from writing frames to their acknowledgement
+	writingFrame          atomic.Bool        // a frame is being written to the connection
+	lastWriteUnixNanos    atomic.Int64       // when the last write ended
+	lastSender            *hostedClient[T]   // the client whose frame was passed to the publisher last
+	warnedNoLeader        bool               // the warning about unanswered heartbeats was logged
+	outcomeDeadline       time.Time          // when the worker stops waiting for the last outcomes of a stopped run
+	drainDeadline         time.Time          // when a draining worker exits at the latest; zero unless it is draining
+	drainingClients       []*hostedClient[T] // the clients whose rounds the drain still waits for
+	failures              client.Failures
 
-	wakeups wakeupQueue[T]
-	leader  leaderView
+	wakeups  wakeupQueue[T]
+	leader   leaderView
+	identity runIdentity
 	//END
 
 	ctx        context.Context // ends all goroutines //nolint:containedctx // ends with run
@@ -139,8 +135,7 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	random := rand.New(rand.NewPCG(cfg.Run.Seed, hashName(cfg.Name)))
 	w := &worker[T]{
 		Config: cfg, trainerLog: cfg.Log.Named(TrainerLogName),
-		configYAML: string(cfg.Run.Shared()), configDigest: cfg.Run.Digest(), problemDigest: d.Digest(),
-		problem: p, description: d, codec: codec,
+		problem: p, codec: codec,
 		requiresExactBaseVersion: len(cfg.Run.Clients.Durations) > 0,
 		fleet:                    cfg.Run.Fleet(d),
 		clientsByID:              make(map[uint32]*hostedClient[T], n),
@@ -153,9 +148,10 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 		heartbeatBackoff: backoff{random: random},
 	}
 	w.taskResults, w.frameCopied = make(chan taskResult[T], 1), make(chan struct{})
+	w.identity = newRunIdentity(&w.Config, d)
 	w.takesTurns = hasTwoVectors(&cfg.Run, modelBytes, n)
 	w.pool = trainingPool[T]{
-		codec: codec, rules: client.NewRules(cfg.Run.Ledger(), cfg.Run.Seed), dir: cfg.Dir, configYAML: w.configYAML,
+		codec: codec, rules: client.NewRules(cfg.Run.Ledger(), cfg.Run.Seed), dir: cfg.Dir, configYAML: w.identity.configYAML,
 		keepUndoState: cfg.Run.Staleness.Cutoff > 0, hasScripts: local.WantsFinalModel, sizedLater: d.SizedLater, tensors: local.Tensors,
 		log: cfg.Log, shouldCrash: cfg.shouldCrash, policy: cfg.Rules, privacy: cfg.Run.Privacy,
 		queue: make(chan *roundJob[T], n), results: make(chan *roundJob[T], 2*n),
@@ -208,7 +204,7 @@ func (w *worker[T]) restoreClients() error {
 	}
 	for _, id := range slices.Sorted(slices.Values(w.Clients)) {
 		c := &hostedClient[T]{id: id}
-		s, err := loadState(w.codec, w.Dir, w.configYAML, id)
+		s, err := loadState(w.codec, w.Dir, w.identity.configYAML, id)
 		if err != nil {
 			return err
 		}
@@ -491,7 +487,7 @@ func (w *worker[T]) saveClients() error {
 			continue
 		}
 		state := savedClient[T]{c.Client, w.leader.newestKnownVersion}
-		if err := state.save(w.Dir, w.configYAML, c.id); err != nil {
+		if err := state.save(w.Dir, w.identity.configYAML, c.id); err != nil {
 			errs = append(errs, fmt.Errorf("client %d: writing its state file: %w", c.id, err))
 		}
 	}

@@ -58,7 +58,7 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 		t.plan.Density = c.Density
 	}
 	if w.pool.group != nil {
-		t.masked.run, t.masked.rules = w.hashRunDefinition(), w.Run.Rules()
+		t.masked.run, t.masked.rules = w.identity.hashRunDefinition(w.pool.group.Bundle), w.Run.Rules()
 	}
 	if w.models.keepPrevious {
 		w.preparePrediction(c, t)

@@ -1,0 +1,83 @@
+package worker
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"weir/config"
+	"weir/ledger"
+	"weir/problem"
+	"weir/problem/program"
+	"weir/protocol"
+)
+
+// runIdentity is the worker's account of its run, which the leader compares with its own.
+type runIdentity struct {
+	cfg *Config
+
+	configYAML             string               // the run's config
+	configDigest           string               // digest of configYAML
+	problemDigest          string               // digest of the problem's description
+	description            *problem.Description // what the run may know of the problem
+	reportsOwnDatasetSizes bool                 // protocol.Hello.OwnSizes
+}
+
+func newRunIdentity(cfg *Config, d *problem.Description) runIdentity {
+	return runIdentity{
+		cfg: cfg, configYAML: string(cfg.Run.Shared()), configDigest: cfg.Run.Digest(), problemDigest: d.Digest(),
+		description: d,
+	}
+}
+
+// adoptLegacyDigest switches to the problem digest of a leader of the first release, which refuses
+// the worker's digest although the problem is the same. It reports whether the digest changed.
+func (r *runIdentity) adoptLegacyDigest(s *protocol.Sync) bool {
+	if s.Problem == nil || !strings.HasPrefix(r.description.Digest(), s.Problem.Digest()) {
+		return false
+	}
+	before := r.problemDigest
+	r.problemDigest = s.Problem.FirstDigest()
+	return r.problemDigest != before
+}
+
+// declareOwnDatasetSizes lets a trainer with its own data take part. Such a trainer knows only the
+// data sizes of its own clients, so its problem may differ from the run's in these sizes alone. It
+// reports whether the worker should retry with the new declaration.
+func (r *runIdentity) declareOwnDatasetSizes(s *protocol.Sync) bool {
+	own := *r.description
+	_, isProgram := r.cfg.Run.Problem.Config.(program.Config)
+	if s.Problem == nil || r.reportsOwnDatasetSizes || !isProgram || own.Unweighted || s.Problem.Unweighted || s.RunRules == nil {
+		return false
+	}
+	if own.Samples = s.Problem.Samples; own.Digest() != s.Problem.Digest() {
+		return false
+	}
+	r.cfg.Log.Info("this worker's data sizes differ from those in the run's problem description; weighting its clients by their own sizes")
+	r.problemDigest, r.reportsOwnDatasetSizes = own.Digest(), true
+	return true
+}
+
+// explainRefusal returns why the leader refused the worker, with the first difference it can find.
+func (r *runIdentity) explainRefusal(s *protocol.Sync) string {
+	if s.Config != "" {
+		if _, err := r.cfg.Run.Inherit([]byte(s.Config), r.cfg.Run.Rules()); err != nil { // the error names a key that the worker's config sets
+			return s.Refused + ": " + err.Error()
+		}
+		if differs := config.Differences([]byte(s.Config), []byte(r.configYAML)); len(differs) > 0 {
+			return s.Refused + ": " + differs[0]
+		}
+	}
+	if s.Problem != nil {
+		return s.Refused + ": " + r.description.Difference(s.Problem)
+	}
+	return s.Refused
+}
+
+// hashRunDefinition returns mask.Context.Run. A worker takes defaults, the semantics version and a
+// table's schema from the leader. The digest covers these too: a leader that gave the other members
+// a learning rate of 0 would otherwise read one member's update from the sum. A worker of 0.4.0 is told
+// its own semantics version in a later run, so later versions are covered by mask.Context.Orders.
+func (r *runIdentity) hashRunDefinition(bundle string) [sha256.Size]byte {
+	return sha256.Sum256(fmt.Appendln(nil, bundle, r.configDigest, r.problemDigest, min(r.cfg.Run.Rules(), ledger.RulesV5)))
+}

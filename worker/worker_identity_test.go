@@ -1,0 +1,33 @@
+package worker
+
+import (
+	"strings"
+	"testing"
+
+	"go.uber.org/zap"
+
+	"weir/config"
+	"weir/ledger"
+	"weir/problem"
+	"weir/problem/program"
+	"weir/protocol"
+)
+
+// A trainer whose problem differs only in the sizes of its data joins with its own sizes, once.
+func TestRunIdentityDeclaresOwnDatasetSizes(t *testing.T) {
+	cfg := &Config{Run: testConfig(t, func(c *config.Config) { c.Problem.Config = program.Config{} }), Log: zap.NewNop()}
+	r := newRunIdentity(cfg, &problem.Description{Dim: 2, Samples: []int{1, 1, 1}})
+	before := r.hashRunDefinition("bundle")
+	refusal := &protocol.Sync{Refused: "no", Problem: &problem.Description{Dim: 3, Samples: []int{5, 1, 1}}}
+	refusal.RunRules = new(ledger.Rules)
+	if r.declareOwnDatasetSizes(refusal) || !strings.HasPrefix(r.explainRefusal(refusal), "no: ") {
+		t.Errorf("another model size is accepted, or not explained: %s", r.explainRefusal(refusal))
+	}
+	refusal.Problem.Dim = 2
+	if !r.declareOwnDatasetSizes(refusal) || r.problemDigest != refusal.Problem.Digest() || r.declareOwnDatasetSizes(refusal) {
+		t.Error("other sizes are not declared exactly once")
+	}
+	if r.hashRunDefinition("bundle") == before {
+		t.Error("the hash for masks does not cover the problem")
+	}
+}
