@@ -144,7 +144,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 		c.seqAtHeartbeat = c.Seq
 		hello.Clients = append(hello.Clients, protocol.Member{
 			Client: c.id, Samples: uint64(w.identity.description.Samples[c.id]),
-			Cycle: w.expectedCycleNanosByClient[c.id], Held: c.lastRoundWithBaseModel,
+			Cycle: w.emulator.expectedCycleNanosByClient[c.id], Held: c.lastRoundWithBaseModel,
 		})
 	}
 	return hello
@@ -212,7 +212,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		c.Debts = !semantics.Has(g.answer.Rules, semantics.RefusalsAreDropped)
 		c.Paced = client.IsPaced(g.answer.Rules, w.Run.Aggregate.Policy, c.Pipeline, w.requiresExactBaseVersion)
 	}
-	w.runFastestStepNanos = g.answer.Step
+	w.emulator.runFastestStepNanos = g.answer.Step
 	if err := w.identity.description.CompareFrozen(g.answer.Frozen); err != nil {
 		w.frozenWarning.Do(func() { w.trainerLog.Warn(err.Error()) })
 	}

@@ -28,13 +28,10 @@ import (
 // worker is a running worker. The event loop owns its fields.
 type worker[T vec.Float] struct {
 	Config
-	trainerLog                 *zap.Logger // for errors and warnings about the trainer program
-	problem                    problem.Problem[T]
-	codec                      *compress.Codec[T]
-	fleet                      *fleet.Fleet
-	expectedCycleNanosByClient []int64 // expected cycle time by client; 0 is unknown
-	runFastestStepNanos        float64 // step time of the run's fastest client, for local.steps_by_speed; 0 is unknown
-	requiresExactBaseVersion   bool    // with clients.durations, a round starts from exactly its assigned base version
+	trainerLog               *zap.Logger // for errors and warnings about the trainer program
+	problem                  problem.Problem[T]
+	codec                    *compress.Codec[T]
+	requiresExactBaseVersion bool // with clients.durations, a round starts from exactly its assigned base version
 
 	folder         folderInfo
 	nameTakenSince time.Time // when this leader first said that another process has the worker's name; or zero
@@ -49,7 +46,6 @@ type worker[T vec.Float] struct {
 	joinedAt           time.Time // zero until the leader admits the worker
 	finished           bool      // the run has stopped, and all outcomes are known or no longer awaited
 	frozenWarning      sync.Once
-	warnedSlowMachine  bool // the warning that this machine is slower than the emulated one was logged
 
 	currentTask  protocol.Task // the latest task from the leader
 	taskResults  chan taskResult[T]
@@ -88,6 +84,7 @@ type worker[T vec.Float] struct {
 	wakeups  wakeupQueue[T]
 	leader   leaderView
 	identity runIdentity
+	emulator emulator[T]
 	//END
 
 	ctx        context.Context // ends all goroutines //nolint:containedctx // ends with run
@@ -137,7 +134,6 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 		Config: cfg, trainerLog: cfg.Log.Named(TrainerLogName),
 		problem: p, codec: codec,
 		requiresExactBaseVersion: len(cfg.Run.Clients.Durations) > 0,
-		fleet:                    cfg.Run.Fleet(d),
 		clientsByID:              make(map[uint32]*hostedClient[T], n),
 		models: modelCache[T]{
 			vectors: vectors, fullModelBytes: reader.fullModelBytes, keepPrevious: cfg.Run.Local.Start == "predicted",
@@ -178,9 +174,9 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	for _, c := range w.clients {
 		c.Ordinary = ordinary(c.id)
 	}
-	w.expectedCycleNanosByClient = make([]int64, d.Clients()) // 0 lets the ledger measure the cycle times
+	w.emulator.expectedCycleNanosByClient = make([]int64, d.Clients()) // 0 lets the ledger measure the cycle times
 	if cfg.Emulate || w.requiresExactBaseVersion {
-		if w.expectedCycleNanosByClient, err = fleet.ExpectedCycles[T](w.fleet, cfg.Run.Compress, d.Dim); err != nil {
+		if w.emulator.expectedCycleNanosByClient, err = fleet.ExpectedCycles[T](w.emulator.fleet, cfg.Run.Compress, d.Dim); err != nil {
 			return nil, err
 		}
 	}
@@ -190,6 +186,9 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 // connectComponents gives each component the parts of the worker that it needs.
 func (w *worker[T]) connectComponents() {
 	w.leader = leaderView{cfg: &w.Config}
+	w.emulator = emulator[T]{
+		cfg: &w.Config, requiresExactBaseVersion: w.requiresExactBaseVersion, fleet: w.Run.Fleet(w.identity.description),
+	}
 }
 
 // restoreClients reads worker.json and the clients' state files.

@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"weir/client"
-	"weir/fleet"
 	"weir/ledger"
 	"weir/privacy/budget"
 	"weir/problem"
@@ -52,7 +51,7 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 			Round: w.pool.rules.NewRound(c.id, c.Working, r.base.Number, c.State), Base: &r.base.Version, Direction: r.base.direction,
 		},
 	}
-	t.plan.Round.Epochs, t.plan.Round.Steps = w.computeWorkload(c)
+	t.plan.Round.Epochs, t.plan.Round.Steps = w.emulator.computeWorkload(c)
 	t.ctx, r.cancel = context.WithCancel(w.ctx)
 	if c.Working == c.Seq {
 		t.plan.Density = c.Density
@@ -74,25 +73,6 @@ func (w *worker[T]) preparePrediction(c *hostedClient[T], t *roundJob[T]) {
 		before = &v.Version
 	}
 	t.predict = c.PredictStart(w.pool.rules, w.Run.Outer.Optimiser, &t.base.Version, before)
-}
-
-// computeWorkload returns the work of a client's next round where that depends on the client's
-// speed: its epochs under a time budget, or its steps. Otherwise both are 0. An emulated machine
-// has the configured speed. A real machine has the speed of its last round, and starts with one
-// epoch or with all steps.
-func (w *worker[T]) computeWorkload(c *hostedClient[T]) (epochs float64, steps int) {
-	budget, steps := float64(w.Run.Local.Budget), w.Run.Local.StepsBySpeed
-	switch {
-	case w.Emulate || w.requiresExactBaseVersion:
-		return w.fleet.Epochs(c.id), w.fleet.Steps(c.id)
-	case budget > 0 && c.nanosPerEpochOrStep > 0:
-		return budget / c.nanosPerEpochOrStep, 0
-	case budget > 0:
-		return 1, 0
-	case steps > 0 && c.nanosPerEpochOrStep > 0 && w.runFastestStepNanos > 0:
-		return 0, fleet.StepsBySpeed(steps, w.runFastestStepNanos, c.nanosPerEpochOrStep)
-	}
-	return 0, steps
 }
 
 // recordSpeed records a client's training time per epoch or per step.
@@ -131,7 +111,7 @@ func (w *worker[T]) acquireBaseModel(c *hostedClient[T], r *activeRound[T]) bool
 	r.downloadedBytes, w.models.unreportedDownloadBytes = w.models.unreportedDownloadBytes, 0
 	if w.Emulate && !pipelined {
 		bytes := w.models.downloadBytesSince(c.lastBaseVersionPlusOne)
-		if at := r.startedAt.Add(time.Duration(w.fleet.Down(c.id, c.Working, bytes))); at.After(r.baseReadyAt) {
+		if at := r.startedAt.Add(time.Duration(w.emulator.fleet.Down(c.id, c.Working, bytes))); at.After(r.baseReadyAt) {
 			r.baseReadyAt = at
 		}
 	}
@@ -157,7 +137,7 @@ func (w *worker[T]) handleJobResult(t *roundJob[T]) error {
 		return w.discardRound(c, t)
 	}
 	if t.err == nil && !c.isEncodingUpdate {
-		w.countOverlap(c, t)
+		w.emulator.countOverlap(c, t)
 		if c.recordSpeed(t); t.masked.pending != nil {
 			return w.beginOffer(c, t)
 		}
@@ -205,7 +185,7 @@ func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
 		Downloaded: r.downloadedBytes, Returned: c.returnedUpdates,
 	}
 	if w.Emulate { // an emulated machine has a core for each client
-		report.Computed = max(report.Computed, w.fleet.ComputeReported(c.id, t.seq, t.report.Samples))
+		report.Computed = max(report.Computed, w.emulator.fleet.ComputeReported(c.id, t.seq, t.report.Samples))
 	}
 	if !w.Emulate {
 		report.Queued = int64(t.startedAt.Sub(r.baseReadyAt))
@@ -251,23 +231,7 @@ func (w *worker[T]) finishJob(t *roundJob[T]) error {
 	c.lastBaseVersionPlusOne = t.base.Number + 1
 	c.hasUnsavedState = false
 	if w.Emulate {
-		computeTime := time.Duration(w.fleet.ComputeReported(c.id, t.seq, t.report.Samples))
-		w.extendRoundForEmulation(c, r.baseReadyAt.Add(computeTime-w.emulatedOverlap(c, r, t.seq)))
-		if c.emulatedTrainingEnd.After(c.uplinkFreeAt) {
-			c.uplinkFreeAt = c.emulatedTrainingEnd
-		}
-		c.uplinkFreeAt = c.uplinkFreeAt.Add(time.Duration(w.fleet.Up(c.id, t.seq, len(t.update.Frames))))
-		t.update.Ready = c.uplinkFreeAt.UnixNano()
+		w.emulator.delayUpdate(c, r, t)
 	}
 	return nil
-}
-
-// extendRoundForEmulation extends a round to the duration that it would have on the emulated
-// machine.
-func (w *worker[T]) extendRoundForEmulation(c *hostedClient[T], until time.Time) {
-	if late := time.Now().Sub(until); late > 0 && !w.warnedSlowMachine {
-		w.warnedSlowMachine = true
-		w.Log.Warn("this machine is slower than the one that clients.speed describes", zap.Uint32("client", c.id), zap.Duration("by", late))
-	}
-	c.emulatedTrainingEnd = until
 }

@@ -42,7 +42,7 @@ func (w *worker[T]) startDownloadIfNeeded() {
 	pace := func(int) time.Duration { return 0 } // without a pipeline, acquireBaseModel emulates each client's download
 	if w.Emulate && w.Run.Local.Pipeline > 0 && !w.requiresExactBaseVersion {
 		pace = func(bytes int) time.Duration {
-			return time.Duration(w.fleet.Down(w.Clients[0], d.request.AtLeast, bytes))
+			return time.Duration(w.emulator.fleet.Down(w.Clients[0], d.request.AtLeast, bytes))
 		}
 	}
 	subjects := w.leader.subjects
