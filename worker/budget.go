@@ -147,6 +147,6 @@ func (w *worker[T]) dropRoundOfExhaustedClient(c *hostedClient[T], t *roundJob[T
 func (w *worker[T]) leaveIfExhausted(c *hostedClient[T]) {
 	if c.isExhausted && !c.hasLeft && c.ToSend(0) == nil {
 		c.hasLeft = true
-		w.expediteHeartbeat()
+		w.heartbeats.expedite()
 	}
 }

@@ -34,7 +34,7 @@ func (w *worker[T]) advanceDrain() bool {
 	})
 	all := len(w.drainingClients) == 0
 	if len(w.drainingClients) < before {
-		w.expediteHeartbeat()
+		w.heartbeats.expedite()
 	}
 	if late := !time.Now().Before(w.drainDeadline); late && !all {
 		w.Log.Warn("drain timed out before all rounds were finished; use a longer --drain to wait for them")

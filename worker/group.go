@@ -179,7 +179,7 @@ func (w *worker[T]) learnGroupRound(c *hostedClient[T], n protocol.Note, isSync 
 	if n.Seq > g.seq {
 		g.offers = nil
 		if !isSync && c.round != nil {
-			w.expediteHeartbeat() // only a Sync says that the client's earlier round is void
+			w.heartbeats.expedite() // only a Sync says that the client's earlier round is void
 		}
 	}
 	g.seq, g.base = n.Seq, n.Base
@@ -207,7 +207,7 @@ func (w *worker[T]) describeGroupMember() *protocol.GroupMember {
 // beginOffer makes a trained round wait for its group.
 func (w *worker[T]) beginOffer(c *hostedClient[T], t *roundJob[T]) error {
 	c.group.offering = t
-	w.expediteHeartbeat()
+	w.heartbeats.expedite()
 	return w.advanceClient(c)
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -18,61 +17,24 @@ import (
 	"weir/transport"
 )
 
-// Retry delays and heartbeat timeouts.
-const (
-	minRetryDelay        = 100 * time.Millisecond
-	maxRetryDelay        = time.Second
-	nodeBehindRetryDelay = 10 * time.Millisecond // a node that lacks a version usually gets it soon
-
-	minHeartbeatTimeout = 2 * time.Second  // grows with the round-trip time
-	maxHeartbeatTimeout = 6 * time.Second  // must be shorter than a lease
-	stallWarningDelay   = 20 * time.Second // how long the worker waits for a leader or a model before it warns
-	failoverTimeout     = 3 * time.Second  // without success for this long, another server is tried; grows with the round-trip time
-	leaveTimeout        = time.Second
-
-	maxHeartbeatsPerInterval = 10 // limits the heartbeats per interval of a worker whose clients need several
-)
-
-// backoff is exponential backoff with jitter, from minRetryDelay to maxRetryDelay.
-type backoff struct {
-	delay  time.Duration
-	random *rand.Rand
-}
-
-func (b *backoff) reset() { b.delay = 0 }
-
-func (b *backoff) next() time.Duration {
-	b.delay = min(max(minRetryDelay, 2*b.delay), maxRetryDelay)
-	return b.delay/2 + time.Duration(b.random.Float64()*float64(b.delay))
-}
-
-// heartbeatExchange is one worker heartbeat (protocol.Hello) and the leader's response.
-type heartbeatExchange struct {
-	sentAt       time.Time
-	nextClientID uint32 // Hello.Until
-	answeredAt   time.Time
-	answer       protocol.Sync
-	err          error
-}
-
 // sendHeartbeat sends a heartbeat in the background, unless one is still in flight.
 func (w *worker[T]) sendHeartbeat() {
-	if w.cancelHeartbeat != nil {
+	if w.heartbeats.cancelInFlight != nil {
 		return
 	}
 	now := time.Now()
-	w.nextHeartbeatAt = now.Add(protocol.HelloEvery / time.Duration(min(w.heartbeatsToCoverClients(), maxHeartbeatsPerInterval)))
+	w.heartbeats.nextAt = now.Add(protocol.HelloEvery / time.Duration(min(w.heartbeats.countToCoverClients(), maxHeartbeatsPerInterval)))
 	// The leader's first heartbeat identifies the run, and says whether heartbeats may be split.
 	if w.leader.subjects == (transport.Subjects{}) || len(w.clients) > protocol.MaxClients && w.leader.heartbeat.Node == "" {
-		w.wakeups.wakeLoopAt(w.nextHeartbeatAt)
-		w.recordMissedHeartbeat(transport.ErrNoResponders)
+		w.wakeups.wakeLoopAt(w.heartbeats.nextAt)
+		w.heartbeats.recordMissed(transport.ErrNoResponders)
 		return
 	}
 	next := w.buildHeartbeat(false)
 	g := &heartbeatExchange{sentAt: now, nextClientID: next.Until}
 	hello, subject := protocol.Encode(next), w.leader.subjects.Hello()
-	ctx, cancel := context.WithTimeout(w.ctx, min(minHeartbeatTimeout+4*w.heartbeatRTT, maxHeartbeatTimeout))
-	w.cancelHeartbeat = cancel
+	ctx, cancel := context.WithTimeout(w.ctx, min(minHeartbeatTimeout+4*w.heartbeats.roundTripTime, maxHeartbeatTimeout))
+	w.heartbeats.cancelInFlight = cancel
 	w.goroutines.Go(func() {
 		defer cancel()
 		answer, err := w.Conn.Request(ctx, subject, hello)
@@ -81,45 +43,19 @@ func (w *worker[T]) sendHeartbeat() {
 			err = protocol.Decode(answer, &g.answer)
 		}
 		g.err = err
-		w.heartbeatResults <- g // never blocks: the buffer holds the only heartbeat in flight
+		w.heartbeats.results <- g // never blocks: the buffer holds the only heartbeat in flight
 	})
-}
-
-// heartbeatsToCoverClients returns the number of heartbeats needed to list all clients. A leader of
-// the first release needs them in a single heartbeat, as far as they fit.
-func (w *worker[T]) heartbeatsToCoverClients() int {
-	if !w.leader.heartbeat.Parts {
-		return 1
-	}
-	return 1 + (len(w.clients)-1)/protocol.MaxClients
-}
-
-// expediteHeartbeat reports all clients to the leader as soon as no heartbeat is in flight.
-func (w *worker[T]) expediteHeartbeat() {
-	w.urgentHeartbeatsLeft = w.heartbeatsToCoverClients()
-	if w.cancelHeartbeat != nil {
-		w.urgentHeartbeatsLeft++
-	}
-	w.nextHeartbeatAt = time.Now()
-	w.wakeups.wakeLoopAt(w.nextHeartbeatAt)
-}
-
-// backOffHeartbeat delays the next heartbeat, unless expediteHeartbeat has asked for it.
-func (w *worker[T]) backOffHeartbeat() {
-	if now := time.Now(); w.nextHeartbeatAt.After(now) {
-		w.nextHeartbeatAt = now.Add(w.heartbeatBackoff.next())
-	}
 }
 
 // buildHeartbeat returns the worker's next heartbeat, and notes each listed client's current round.
 func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
-	if w.heartbeatsToCoverClients() == 1 {
-		w.nextHeartbeatClientID = 0
+	if w.heartbeats.countToCoverClients() == 1 {
+		w.heartbeats.nextClientID = 0
 	}
 	hello := protocol.Hello{
-		Newest: w.leader.newestKnownVersion, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:], Clock: w.clockSample,
+		Newest: w.leader.newestKnownVersion, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:], Clock: w.heartbeats.clockSample,
 		Leaving: leaving, Problem: w.identity.problemDigest, OwnSizes: w.identity.reportsOwnDatasetSizes,
-		From: w.nextHeartbeatClientID, Step: w.fastestStepNanos(),
+		From: w.heartbeats.nextClientID, Step: w.fastestStepNanos(),
 		Rules: ledger.NewestRules, LacksFinalModel: w.lacksFinalModel(), Group: w.describeGroupMember(),
 	}
 	if w.joinedAt.IsZero() {
@@ -127,7 +63,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 	} else {
 		hello.Joined = int64(time.Now().Sub(w.joinedAt))
 	}
-	first, _ := slices.BinarySearchFunc(w.clients, w.nextHeartbeatClientID, func(c *hostedClient[T], id uint32) int {
+	first, _ := slices.BinarySearchFunc(w.clients, w.heartbeats.nextClientID, func(c *hostedClient[T], id uint32) int {
 		return cmp.Compare(c.id, id)
 	})
 	for _, c := range w.clients[first:] {
@@ -166,34 +102,34 @@ func (w *worker[T]) fastestStepNanos() (fastest float64) {
 
 // handleHeartbeatResult handles the leader's response to a heartbeat, or its failure.
 func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
-	w.cancelHeartbeat()
-	w.cancelHeartbeat = nil
-	w.heartbeatRTT += (time.Now().Sub(g.sentAt) - w.heartbeatRTT) / 4
-	defer func() { w.wakeups.wakeLoopAt(w.nextHeartbeatAt) }()
+	w.heartbeats.cancelInFlight()
+	w.heartbeats.cancelInFlight = nil
+	w.heartbeats.roundTripTime += (time.Now().Sub(g.sentAt) - w.heartbeats.roundTripTime) / 4
+	defer func() { w.wakeups.wakeLoopAt(w.heartbeats.nextAt) }()
 	switch {
 	case errors.Is(g.err, transport.ErrClosed):
 		return g.err
 	case g.err != nil:
-		w.backOffHeartbeat()
-		w.recordMissedHeartbeat(g.err)
+		w.heartbeats.backOff()
+		w.heartbeats.recordMissed(g.err)
 		return nil
 	case g.answer.Refused != "" && (w.identity.adoptLegacyDigest(&g.answer) || w.identity.declareOwnDatasetSizes(&g.answer)):
-		w.expediteHeartbeat()
+		w.heartbeats.expedite()
 		return nil
 	case g.answer.Refused != "":
 		return wrapRefusal(&RefusedError{w.Name, w.identity.explainRefusal(&g.answer)}, &g.answer)
 	case g.answer.Taken != "":
-		return w.handleNameCollision(g.answer.Taken)
+		return w.heartbeats.handleNameCollision(g.answer.Taken)
 	case g.answer.Term < w.leader.heartbeat.Term: // a response from a deposed leader
-		w.backOffHeartbeat()
+		w.heartbeats.backOff()
 		return nil
 	}
 	if err := w.checkRules(g.answer.Rules); err != nil {
 		return err
 	}
-	w.heartbeatBackoff.reset()
-	w.recordLeaderContact()
-	w.nameTakenSince = time.Time{}
+	w.heartbeats.backoff.reset()
+	w.heartbeats.recordLeaderContact()
+	w.heartbeats.nameTakenSince = time.Time{}
 	w.handleLeaderHeartbeat(g.answer.Beat)
 	w.leader.term = g.answer.Term
 	if w.joinedAt.IsZero() {
@@ -216,16 +152,16 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	if err := w.identity.description.CompareFrozen(g.answer.Frozen); err != nil {
 		w.frozenWarning.Do(func() { w.trainerLog.Warn(err.Error()) })
 	}
-	w.clockSample = protocol.Exchange{Time: g.answer.Time, Sent: g.sentAt.UnixNano(), Heard: g.answeredAt.UnixNano()}
+	w.heartbeats.clockSample = protocol.Exchange{Time: g.answer.Time, Sent: g.sentAt.UnixNano(), Heard: g.answeredAt.UnixNano()}
 	for _, n := range g.answer.Clients {
 		if err := w.handleClientNote(n, &g.sentAt); err != nil {
 			return err
 		}
 	}
 	w.startTask(g.answer.Task)
-	w.nextHeartbeatClientID = g.nextClientID
-	if w.urgentHeartbeatsLeft = max(w.urgentHeartbeatsLeft-1, 0); w.urgentHeartbeatsLeft > 0 {
-		w.nextHeartbeatAt = time.Now()
+	w.heartbeats.nextClientID = g.nextClientID
+	if w.heartbeats.urgentLeft = max(w.heartbeats.urgentLeft-1, 0); w.heartbeats.urgentLeft > 0 {
+		w.heartbeats.nextAt = time.Now()
 		return nil
 	}
 	if missing := g.answer.Waiting; missing != w.missingClientCount {
@@ -235,55 +171,6 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	// The responses carried every client's final outcomes.
 	w.finished = g.answer.Stopped != "" && !g.answer.Evaluating && !w.lacksFinalModel()
 	return nil
-}
-
-// handleNameCollision waits while the leader says that another process holds this worker's name.
-// That process may be dead: the leader notices only when its lease expires, and every new leader
-// restarts the lease.
-func (w *worker[T]) handleNameCollision(holder string) error {
-	switch now := time.Now(); {
-	case w.nameTakenSince.IsZero():
-		w.nameTakenSince = now
-		w.Log.Warn("another process holds this worker's name; waiting for its lease to expire", zap.String("why", holder))
-	case now.Sub(w.nameTakenSince) > protocol.Lease+2*minHeartbeatTimeout:
-		return &RefusedError{w.Name, holder + ", which is still running; stop it, or give this worker its own name and clients"}
-	}
-	return nil
-}
-
-// recordMissedHeartbeat records an unanswered heartbeat, and warns once none has been answered for
-// stallWarningDelay. The worker keeps retrying until it is stopped.
-func (w *worker[T]) recordMissedHeartbeat(err error) {
-	w.Log.Debug("no response to heartbeat", zap.Error(err))
-	now := time.Now()
-	if w.unansweredSince.IsZero() {
-		w.unansweredSince = now
-	}
-	w.failOverIfStalled(w.Conn, &w.heartbeatFailSince)
-	if !w.warnedNoLeader && now.Sub(w.unansweredSince) >= stallWarningDelay {
-		w.warnedNoLeader = true
-		w.Log.Warn("no leader is responding; retrying. Stop this worker if the run has finished", zap.String("run", w.Subjects.RunName()),
-			zap.Duration("since", now.Sub(w.unansweredSince)), zap.Error(err))
-	}
-}
-
-// recordLeaderContact ends a period of unanswered heartbeats.
-func (w *worker[T]) recordLeaderContact() {
-	if w.warnedNoLeader {
-		w.Log.Info("the leader is responding again")
-	}
-	w.unansweredSince, w.warnedNoLeader, w.heartbeatFailSince = time.Time{}, false, time.Time{}
-}
-
-// failOverIfStalled records a failure, and switches to another server after failoverTimeout.
-func (w *worker[T]) failOverIfStalled(c transport.Conn, since *time.Time) {
-	switch now := time.Now(); {
-	case since.IsZero():
-		*since = now
-	case now.Sub(*since) >= failoverTimeout+4*w.heartbeatRTT:
-		*since = now
-		c.SwitchServer()
-	}
 }
 
 // leaveRun tells the leader that the worker is exiting.

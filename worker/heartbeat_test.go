@@ -32,7 +32,7 @@ func TestHellosNameEveryClient(t *testing.T) {
 				}
 				next++
 			}
-			w.nextHeartbeatClientID, done = h.Until, h.Until == 0
+			w.heartbeats.nextClientID, done = h.Until, h.Until == 0
 		}
 		if hellos != want || next != uint32(cfg.Clients.Count) {
 			t.Errorf("%d hellos name %d clients", hellos, next)

@@ -33,8 +33,7 @@ type worker[T vec.Float] struct {
 	codec                    *compress.Codec[T]
 	requiresExactBaseVersion bool // with clients.durations, a round starts from exactly its assigned base version
 
-	folder         folderInfo
-	nameTakenSince time.Time // when this leader first said that another process has the worker's name; or zero
+	folder folderInfo
 
 	clients            []*hostedClient[T] // sorted by ID
 	clientsByID        map[uint32]*hostedClient[T]
@@ -59,32 +58,22 @@ type worker[T vec.Float] struct {
 	inbox              chan any // protocol.Beat, protocol.Notes
 	outgoing           chan outgoingFrame
 	frameCopied        chan struct{} // the publisher no longer needs the bytes of the frame from outgoing
-	heartbeatResults   chan *heartbeatExchange
-	cancelHeartbeat    context.CancelFunc // cancels the heartbeat in flight; nil if there is none
-	warnedSlowDownload bool               // the warning that a client waits long for a model was logged
+	warnedSlowDownload bool          // the warning that a client waits long for a model was logged
 
-	nextHeartbeatAt       time.Time
-	heartbeatBackoff      backoff
-	nextHeartbeatClientID uint32             // ID of the first client in the next heartbeat
-	urgentHeartbeatsLeft  int                // heartbeats still to be sent without a pause
-	heartbeatRTT          time.Duration      // exponential moving average (EMA) of a heartbeat's round-trip time
-	clockSample           protocol.Exchange  // timestamps of the last heartbeat, for clock synchronisation
-	unansweredSince       time.Time          // when heartbeats began to go unanswered; zero otherwise
-	heartbeatFailSince    time.Time          // when heartbeats began to fail on Conn's current server; or zero
-	avgAckDelay           time.Duration      // EMA of the time from writing frames to their acknowledgement
-	writingFrame          atomic.Bool        // a frame is being written to the connection
-	lastWriteUnixNanos    atomic.Int64       // when the last write ended
-	lastSender            *hostedClient[T]   // the client whose frame was passed to the publisher last
-	warnedNoLeader        bool               // the warning about unanswered heartbeats was logged
-	outcomeDeadline       time.Time          // when the worker stops waiting for the last outcomes of a stopped run
-	drainDeadline         time.Time          // when a draining worker exits at the latest; zero unless it is draining
-	drainingClients       []*hostedClient[T] // the clients whose rounds the drain still waits for
-	failures              client.Failures
+	avgAckDelay        time.Duration      // EMA of the time from writing frames to their acknowledgement
+	writingFrame       atomic.Bool        // a frame is being written to the connection
+	lastWriteUnixNanos atomic.Int64       // when the last write ended
+	lastSender         *hostedClient[T]   // the client whose frame was passed to the publisher last
+	outcomeDeadline    time.Time          // when the worker stops waiting for the last outcomes of a stopped run
+	drainDeadline      time.Time          // when a draining worker exits at the latest; zero unless it is draining
+	drainingClients    []*hostedClient[T] // the clients whose rounds the drain still waits for
+	failures           client.Failures
 
-	wakeups  wakeupQueue[T]
-	leader   leaderView
-	identity runIdentity
-	emulator emulator[T]
+	wakeups    wakeupQueue[T]
+	leader     leaderView
+	identity   runIdentity
+	emulator   emulator[T]
+	heartbeats heartbeater
 	//END
 
 	ctx        context.Context // ends all goroutines //nolint:containedctx // ends with run
@@ -139,9 +128,8 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 			vectors: vectors, fullModelBytes: reader.fullModelBytes, keepPrevious: cfg.Run.Local.Start == "predicted",
 			trackDirection: cfg.Run.Selection.Directed(),
 		},
-		inbox: make(chan any, 64+4*n), outgoing: make(chan outgoingFrame), heartbeatResults: make(chan *heartbeatExchange, 1),
-		downloader:       downloader[T]{reader: reader, results: make(chan *download[T], 1), backoff: backoff{random: random}},
-		heartbeatBackoff: backoff{random: random},
+		inbox: make(chan any, 64+4*n), outgoing: make(chan outgoingFrame),
+		downloader: downloader[T]{reader: reader, results: make(chan *download[T], 1), backoff: backoff{random: random}},
 	}
 	w.taskResults, w.frameCopied = make(chan taskResult[T], 1), make(chan struct{})
 	w.identity = newRunIdentity(&w.Config, d)
@@ -162,7 +150,7 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	if !local.Unweighted {
 		w.pool.clientSamples = local.Samples
 	}
-	w.connectComponents()
+	w.connectComponents(random)
 	if err := w.restoreClients(); err != nil {
 		return nil, err
 	}
@@ -184,10 +172,14 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 }
 
 // connectComponents gives each component the parts of the worker that it needs.
-func (w *worker[T]) connectComponents() {
+func (w *worker[T]) connectComponents(random *rand.Rand) {
 	w.leader = leaderView{cfg: &w.Config}
 	w.emulator = emulator[T]{
 		cfg: &w.Config, requiresExactBaseVersion: w.requiresExactBaseVersion, fleet: w.Run.Fleet(w.identity.description),
+	}
+	w.heartbeats = heartbeater{
+		cfg: &w.Config, leader: &w.leader, countClients: func() int { return len(w.clients) }, wakeLoopAt: w.wakeups.wakeLoopAt,
+		results: make(chan *heartbeatExchange, 1), backoff: backoff{random: random},
 	}
 }
 
@@ -301,7 +293,7 @@ func (w *worker[T]) runEventLoop(ctx context.Context) error {
 			}
 		case m := <-w.inbox:
 			err = w.handleMessage(m)
-		case g := <-w.heartbeatResults:
+		case g := <-w.heartbeats.results:
 			err = w.handleHeartbeatResult(g)
 		case d := <-w.downloader.results:
 			err = w.handleDownloadResult(d)
@@ -333,11 +325,11 @@ func (w *worker[T]) handleTimer() error {
 			return err
 		}
 	}
-	if w.cancelHeartbeat == nil && !now.Before(w.nextHeartbeatAt) {
+	if w.heartbeats.cancelInFlight == nil && !now.Before(w.heartbeats.nextAt) {
 		w.sendHeartbeat()
 	}
-	if w.cancelHeartbeat == nil {
-		w.wakeups.wakeLoopAt(w.nextHeartbeatAt)
+	if w.heartbeats.cancelInFlight == nil {
+		w.wakeups.wakeLoopAt(w.heartbeats.nextAt)
 	}
 	w.startDownloadIfNeeded()
 	if w.leader.heartbeat.Stopped != "" {
@@ -383,11 +375,11 @@ func (w *worker[T]) retryAfterOutage() {
 		return
 	}
 	w.downloader.retryNow()
-	w.heartbeatFailSince = time.Time{} // the connected server works, so no failover is needed
-	if w.cancelHeartbeat != nil {
-		w.cancelHeartbeat()
+	w.heartbeats.failingSince = time.Time{} // the connected server works, so no failover is needed
+	if w.heartbeats.cancelInFlight != nil {
+		w.heartbeats.cancelInFlight()
 	}
-	w.expediteHeartbeat()
+	w.heartbeats.expedite()
 	for _, c := range w.clients {
 		if c.sentFrames > c.ackedFrames {
 			c.resendCount, c.resendAt = 0, now
@@ -409,7 +401,7 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 	if change.hasNewLeader {
 		w.Log.Info("following a new leader", zap.String("node", b.Node), zap.Uint64("term", b.Term))
 		w.connectToLeader(b.Node)
-		w.nameTakenSince = time.Time{}
+		w.heartbeats.nameTakenSince = time.Time{}
 		if w.cancelUpload != nil {
 			w.cancelUpload() // the old leader will not respond
 		}
@@ -422,11 +414,11 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 		w.outcomeDeadline = time.Now().Add(finalOutcomeTimeout)
 		w.wakeups.wakeLoopAt(w.outcomeDeadline)
 	}
-	if change.hasNewLeader && w.cancelHeartbeat != nil {
-		w.cancelHeartbeat() // the old leader will not respond
+	if change.hasNewLeader && w.heartbeats.cancelInFlight != nil {
+		w.heartbeats.cancelInFlight() // the old leader will not respond
 	}
 	if change.hasNewLeader || change.hasStopped {
-		w.expediteHeartbeat()
+		w.heartbeats.expedite()
 	}
 	w.prefetchVersion(w.leader.heartbeat.Version)
 	w.requestFinalModel()
@@ -441,7 +433,7 @@ func (w *worker[T]) handleClientNote(n protocol.Note, requestedAt *time.Time) er
 	}
 	if requestedAt == nil && !c.syncedWithLeader { // its saved state has not been compared with the ledger yet
 		if n.Awaited { // the assignment has overtaken the first response, which does not have it
-			w.expediteHeartbeat()
+			w.heartbeats.expedite()
 		}
 		return nil
 	}

@@ -130,5 +130,5 @@ func (w *worker[T]) excludeClient(c *hostedClient[T]) {
 		client.MostFailed), zap.Error(err))
 	w.clients = slices.DeleteFunc(slices.Clone(w.clients), func(o *hostedClient[T]) bool { return o == c })
 	delete(w.clientsByID, c.id)
-	w.expediteHeartbeat() // so that the leader does not wait for the client
+	w.heartbeats.expedite() // so that the leader does not wait for the client
 }

@@ -43,7 +43,7 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 	}
 	r.inPool = true
 	if c.lastRoundWithBaseModel = c.Working; w.requiresExactBaseVersion {
-		w.expediteHeartbeat() // the whole run waits until this client has its base
+		w.heartbeats.expedite() // the whole run waits until this client has its base
 	}
 	t := &roundJob[T]{
 		client: c.id, seq: c.Working, base: r.base, encodeInput: make(chan encodeInput[T], 1),

@@ -64,13 +64,13 @@ func (w *worker[T]) handleDownloadResult(d *download[T]) error {
 			w.Log.Debug("model download failed; retrying", zap.Error(d.err))
 		}
 		if d.mayBlameServer() {
-			w.failOverIfStalled(w.Conn, &w.downloader.failingSince)
+			w.heartbeats.failOverIfStalled(w.Conn, &w.downloader.failingSince)
 		}
 		w.startDownloadIfNeeded()
 		return nil
 	}
 	if w.leader.heartbeat.Stopped != "" && w.wantsFinalModel() {
-		w.expediteHeartbeat() // the nodes wait for this download
+		w.heartbeats.expedite() // the nodes wait for this download
 	}
 	w.startTask(w.currentTask)
 	waiting := w.awaitingModel
