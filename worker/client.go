@@ -36,12 +36,12 @@ type hostedClient[T vec.Float] struct {
 	sentFrames       int            // number of its frames that were published
 	ackedFrames      int            // number of its frames that the leader has acknowledged
 	ackedAt          time.Time
-	lastWriteAt      time.Time // when the client's last frame was written; see worker.lastWriteTime
+	lastWriteAt      time.Time // when the client's last frame was written; see sender.lastWriteTime
 	resendAt         time.Time // when unacknowledged frames are resent
 	resendCount      int       // resends since the last acknowledgement
 	ackExpectedSince time.Time // since when an acknowledgement is expected; zero if none is
 	deliveredSeq     uint64    // sequence number of the newest fully acknowledged update
-	inSendQueue      bool      // the client is in worker.sendQueue
+	inSendQueue      bool      // the client is in sender.queue
 
 	wakeAt       time.Time // when the client next needs attention; zero for never
 	inModelQueue bool      // the client is in worker.awaitingModel

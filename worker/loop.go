@@ -11,7 +11,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -37,7 +36,6 @@ type worker[T vec.Float] struct {
 
 	clients            []*hostedClient[T] // sorted by ID
 	clientsByID        map[uint32]*hostedClient[T]
-	sendQueue          []*hostedClient[T] // clients with a frame to publish, served in order
 	awaitingModel      []*hostedClient[T] // clients whose rounds wait for a model, longest wait first
 	models             modelCache[T]
 	downloader         downloader[T]
@@ -56,24 +54,19 @@ type worker[T vec.Float] struct {
 
 	pool               trainingPool[T]
 	inbox              chan any // protocol.Beat, protocol.Notes
-	outgoing           chan outgoingFrame
-	frameCopied        chan struct{} // the publisher no longer needs the bytes of the frame from outgoing
-	warnedSlowDownload bool          // the warning that a client waits long for a model was logged
+	warnedSlowDownload bool     // the warning that a client waits long for a model was logged
 
-	avgAckDelay        time.Duration      // EMA of the time from writing frames to their acknowledgement
-	writingFrame       atomic.Bool        // a frame is being written to the connection
-	lastWriteUnixNanos atomic.Int64       // when the last write ended
-	lastSender         *hostedClient[T]   // the client whose frame was passed to the publisher last
-	outcomeDeadline    time.Time          // when the worker stops waiting for the last outcomes of a stopped run
-	drainDeadline      time.Time          // when a draining worker exits at the latest; zero unless it is draining
-	drainingClients    []*hostedClient[T] // the clients whose rounds the drain still waits for
-	failures           client.Failures
+	outcomeDeadline time.Time          // when the worker stops waiting for the last outcomes of a stopped run
+	drainDeadline   time.Time          // when a draining worker exits at the latest; zero unless it is draining
+	drainingClients []*hostedClient[T] // the clients whose rounds the drain still waits for
+	failures        client.Failures
 
 	wakeups    wakeupQueue[T]
 	leader     leaderView
 	identity   runIdentity
 	emulator   emulator[T]
 	heartbeats heartbeater
+	sender     sender[T]
 	//END
 
 	ctx        context.Context // ends all goroutines //nolint:containedctx // ends with run
@@ -128,10 +121,10 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 			vectors: vectors, fullModelBytes: reader.fullModelBytes, keepPrevious: cfg.Run.Local.Start == "predicted",
 			trackDirection: cfg.Run.Selection.Directed(),
 		},
-		inbox: make(chan any, 64+4*n), outgoing: make(chan outgoingFrame),
+		inbox:      make(chan any, 64+4*n),
 		downloader: downloader[T]{reader: reader, results: make(chan *download[T], 1), backoff: backoff{random: random}},
 	}
-	w.taskResults, w.frameCopied = make(chan taskResult[T], 1), make(chan struct{})
+	w.taskResults = make(chan taskResult[T], 1)
 	w.identity = newRunIdentity(&w.Config, d)
 	w.takesTurns = hasTwoVectors(&cfg.Run, modelBytes, n)
 	w.pool = trainingPool[T]{
@@ -181,6 +174,10 @@ func (w *worker[T]) connectComponents(random *rand.Rand) {
 		cfg: &w.Config, leader: &w.leader, countClients: func() int { return len(w.clients) }, wakeLoopAt: w.wakeups.wakeLoopAt,
 		results: make(chan *heartbeatExchange, 1), backoff: backoff{random: random},
 	}
+	w.sender = sender[T]{
+		cfg: &w.Config, codec: w.codec, folder: &w.folder, leader: &w.leader, wakeups: &w.wakeups,
+		outgoing: make(chan outgoingFrame), frameCopied: make(chan struct{}),
+	}
 }
 
 // restoreClients reads worker.json and the clients' state files.
@@ -220,7 +217,7 @@ func (w *worker[T]) run(ctx context.Context) error {
 	for range min(w.Cores, len(w.clients)) { // no more than clients: each goroutine holds vectors, and a client runs one round at a time
 		w.goroutines.Go(func() { w.pool.runJobs(w.ctx, w.problem.Operator()) })
 	}
-	w.goroutines.Go(func() { w.publishFrames(w.ctx) })
+	w.goroutines.Go(func() { w.sender.publishFrames(w.ctx) })
 	w.wakeups.timer = time.NewTimer(time.Hour)
 	defer w.wakeups.timer.Stop()
 	subscriptions, err := w.subscribe()
@@ -284,7 +281,7 @@ func (w *worker[T]) runEventLoop(ctx context.Context) error {
 		if !w.drainDeadline.IsZero() && w.advanceDrain() {
 			return ctx.Err()
 		}
-		frame, out := w.nextFrame()
+		frame, out := w.sender.nextFrame()
 		var err error
 		select {
 		case <-shutdown:
@@ -302,8 +299,8 @@ func (w *worker[T]) runEventLoop(ctx context.Context) error {
 		case a := <-w.taskResults:
 			err = w.handleTaskResult(a)
 		case out <- frame:
-			<-w.frameCopied
-			err = w.recordFrameSent()
+			<-w.sender.frameCopied
+			err = w.sender.recordFrameSent()
 		case <-w.wakeups.timer.C:
 			err = w.handleTimer()
 		}
@@ -400,7 +397,7 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 	}
 	if change.hasNewLeader {
 		w.Log.Info("following a new leader", zap.String("node", b.Node), zap.Uint64("term", b.Term))
-		w.connectToLeader(b.Node)
+		w.sender.connectToLeader(b.Node)
 		w.heartbeats.nameTakenSince = time.Time{}
 		if w.cancelUpload != nil {
 			w.cancelUpload() // the old leader will not respond
@@ -444,7 +441,7 @@ func (w *worker[T]) handleClientNote(n protocol.Note, requestedAt *time.Time) er
 	if requestedAt != nil {
 		at = *requestedAt
 	}
-	w.applyAck(c, n, at)
+	w.sender.applyAck(c, n, at)
 	w.prefetchVersion(c.Base)
 	return w.advanceClient(c)
 }
@@ -460,7 +457,7 @@ func (w *worker[T]) advanceClient(c *hostedClient[T]) error {
 	}
 	w.leaveIfExhausted(c)
 	w.startRound(c)
-	w.scheduleSend(c)
+	w.sender.scheduleSend(c)
 	c.updateBlockedTime(time.Now())
 	return nil
 }

@@ -27,7 +27,7 @@ func (w *worker[T]) applyClientNotification(c *hostedClient[T], n protocol.Note,
 		if n.Seq <= c.deliveredSeq {
 			c.ackedAt = time.Now()
 		}
-		if resendAt := time.Now().Add(w.resendTimeout(c)); c.outgoingUpdate != nil &&
+		if resendAt := time.Now().Add(w.sender.resendTimeout(c)); c.outgoingUpdate != nil &&
 			c.outgoingUpdate.Seq == n.Seq && c.resendAt.After(resendAt) {
 			c.resendAt = resendAt
 		}
