@@ -20,6 +20,7 @@ import (
 	"weir/fleet"
 	"weir/problem"
 	"weir/protocol"
+	"weir/record"
 	"weir/transport"
 	"weir/vec"
 )
@@ -150,7 +151,10 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	if modelBytes >= largeModelBytes {
 		debug.FreeOSMemory() // the state files were read whole
 	}
-	w.stateStore = &stateStore{dir: w.Dir, run: &w.Run, log: w.Log, lastPeriodicCheckVersion: w.leader.newestKnownVersion.Version}
+	w.stateStore = &stateStore{
+		dir: w.Dir, run: &w.Run, log: w.Log, leader: &w.leader, currentStates: w.clientStates,
+		lastPeriodicCheckVersion: w.leader.newestKnownVersion.Version,
+	}
 	ordinary := d.Ordinary()
 	for _, c := range w.clients {
 		c.Ordinary = ordinary(c.id)
@@ -393,7 +397,7 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 		return
 	}
 	if change.hasNewBest {
-		w.saveBestStates()
+		w.stateStore.saveBestStates()
 	}
 	if change.hasNewLeader {
 		w.Log.Info("following a new leader", zap.String("node", b.Node), zap.Uint64("term", b.Term))
@@ -469,7 +473,7 @@ func (w *worker[T]) saveClients() error {
 			w.finishJob(t) //nolint:errcheck // the error of a cancelled round does not matter
 		}
 	}
-	errs := []error{w.saveFinalStates()}
+	errs := []error{w.stateStore.saveFinalStates()}
 	for _, c := range w.clients {
 		if !c.hasUnsavedState || c.feedbackMemoryInvalid || c.isEncodingUpdate || c.Memory == nil {
 			continue
@@ -480,4 +484,16 @@ func (w *worker[T]) saveClients() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// clientStates returns the current states of the clients that have one. A state is replaced and
+// never modified in place, so the result stays valid.
+func (w *worker[T]) clientStates() record.States {
+	states := record.States{}
+	for _, c := range w.clients {
+		if len(c.State) > 0 {
+			states[c.id] = c.State
+		}
+	}
+	return states
 }

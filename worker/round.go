@@ -177,7 +177,7 @@ func (w *worker[T]) releaseVersions(t *roundJob[T]) {
 
 // requestEncoding hands the client's current feedback memory to the pool, to encode a round.
 func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
-	w.savePeriodicStates(max(w.leader.newestKnownVersion.Version, t.base.Number))
+	w.stateStore.savePeriodicStates(max(w.leader.newestKnownVersion.Version, t.base.Number))
 	c.isEncodingUpdate = true
 	r := c.round
 	report := protocol.Report{

@@ -203,3 +203,14 @@ func (a *taskRunner[T]) downloadVersion(ctx context.Context, x []T) error {
 	decoder := reader.newDecoder(x, nil, protocol.Offer{Whole: true, Version: version})
 	return new(downloadLink).downloadBytes(ctx, from, reader.fullModelBytes, decoder) // an upper bound: a model with zeros is smaller
 }
+
+// prepareValidations checkpoints the clients' states for a version, and returns one request each.
+func (a *taskRunner[T]) prepareValidations(version uint64) []problem.Validation {
+	states := a.w.stateStore.saveStatesOncePerVersion(version, a.states)
+	a.w.stateStore.prune(a.leaderHeartbeatAtStart.Best, min(a.leaderHeartbeatAtStart.Evaluated, version+1))
+	all := make([]problem.Validation, len(a.w.clients))
+	for i, c := range a.w.clients {
+		all[i] = problem.Validation{Client: int(c.id), Version: version, State: states[c.id]}
+	}
+	return all
+}

@@ -9,7 +9,6 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
-	"weir/problem"
 	"weir/record"
 )
 
@@ -32,6 +31,8 @@ type stateStore struct {
 	mu  sync.Mutex // guards the folder
 
 	// The event loop owns the following fields.
+	leader                   *leaderView
+	currentStates            func() record.States
 	lastPeriodicCheckVersion uint64         // the newest version that was checked for checkpoint.every
 	writes                   sync.WaitGroup // the single background write in progress
 }
@@ -85,27 +86,15 @@ func (s *stateStore) writeInBackground(write func()) {
 	s.writes.Go(write)
 }
 
-// clientStates returns the current states of the clients that have one. A state is replaced and
-// never modified in place, so the result stays valid.
-func (w *worker[T]) clientStates() record.States {
-	states := record.States{}
-	for _, c := range w.clients {
-		if len(c.State) > 0 {
-			states[c.id] = c.State
-		}
-	}
-	return states
-}
-
 // savePeriodicStates saves the states for the versions up to newest that checkpoint.every keeps. It
 // runs before a round changes a state, so a version's states include no round based on that
 // version.
-func (w *worker[T]) savePeriodicStates(newest uint64) {
-	s, every := w.stateStore, uint64(w.Run.Checkpoint.Every.Versions)
+func (s *stateStore) savePeriodicStates(newest uint64) {
+	every := uint64(s.run.Checkpoint.Every.Versions)
 	if every == 0 || newest/every <= s.lastPeriodicCheckVersion/every {
 		return
 	}
-	first, states := (s.lastPeriodicCheckVersion/every+1)*every, w.clientStates()
+	first, states := (s.lastPeriodicCheckVersion/every+1)*every, s.currentStates()
 	if s.lastPeriodicCheckVersion = newest; len(states) > 0 {
 		s.writeInBackground(func() {
 			for version := first; version <= newest; version += every {
@@ -117,46 +106,35 @@ func (w *worker[T]) savePeriodicStates(newest uint64) {
 
 // saveBestStates saves the states for a new best version, unless the clients evaluate. The metrics
 // then do not depend on the states, and only now is the version known to be the best.
-func (w *worker[T]) saveBestStates() {
-	best, evaluated := w.leader.heartbeat.Best, w.leader.heartbeat.Evaluated
-	if best <= 1 || w.Run.Evaluate.By == "clients" {
+func (s *stateStore) saveBestStates() {
+	best, evaluated := s.leader.heartbeat.Best, s.leader.heartbeat.Evaluated
+	if best <= 1 || s.run.Evaluate.By == "clients" {
 		return
 	}
-	if states := w.clientStates(); len(states) > 0 {
-		w.stateStore.writeInBackground(func() {
-			w.stateStore.saveStatesOncePerVersion(best-1, states)
-			w.stateStore.prune(best, evaluated)
+	if states := s.currentStates(); len(states) > 0 {
+		s.writeInBackground(func() {
+			s.saveStatesOncePerVersion(best-1, states)
+			s.prune(best, evaluated)
 		})
 	}
 }
 
-// prepareValidations checkpoints the clients' states for a version, and returns one request each.
-func (a *taskRunner[T]) prepareValidations(version uint64) []problem.Validation {
-	states := a.w.stateStore.saveStatesOncePerVersion(version, a.states)
-	a.w.stateStore.prune(a.leaderHeartbeatAtStart.Best, min(a.leaderHeartbeatAtStart.Evaluated, version+1))
-	all := make([]problem.Validation, len(a.w.clients))
-	for i, c := range a.w.clients {
-		all[i] = problem.Validation{Client: int(c.id), Version: version, State: states[c.id]}
-	}
-	return all
-}
-
 // saveFinalStates writes the clients' states after the run has stopped. If rounds finished after
 // the clients evaluated the final model, the evaluated states are written.
-func (w *worker[T]) saveFinalStates() (err error) {
-	defer w.stateStore.writes.Wait()
-	states := w.clientStates()
-	if w.leader.heartbeat.Stopped == "" || len(states) == 0 {
+func (s *stateStore) saveFinalStates() (err error) {
+	defer s.writes.Wait()
+	states := s.currentStates()
+	if s.leader.heartbeat.Stopped == "" || len(states) == 0 {
 		return nil
 	}
-	w.savePeriodicStates(w.leader.heartbeat.Version)
-	if w.Run.Evaluate.By == "clients" || w.Run.Checkpoint.Best != "" {
-		w.stateStore.writes.Wait()
-		states = w.stateStore.saveStatesOncePerVersion(w.leader.heartbeat.Version, states)
-		w.stateStore.prune(w.leader.heartbeat.Best, w.leader.heartbeat.Evaluated)
+	s.savePeriodicStates(s.leader.heartbeat.Version)
+	if s.run.Evaluate.By == "clients" || s.run.Checkpoint.Best != "" {
+		s.writes.Wait()
+		states = s.saveStatesOncePerVersion(s.leader.heartbeat.Version, states)
+		s.prune(s.leader.heartbeat.Best, s.leader.heartbeat.Evaluated)
 	}
 	for client, state := range states {
-		err = errors.Join(err, record.WriteState(w.Dir, client, state))
+		err = errors.Join(err, record.WriteState(s.dir, client, state))
 	}
 	return err
 }
