@@ -57,9 +57,7 @@ type worker[T vec.Float] struct {
 	inbox              chan any // protocol.Beat, protocol.Notes
 	warnedSlowDownload bool     // the warning that a client waits long for a model was logged
 
-	outcomeDeadline time.Time          // when the worker stops waiting for the last outcomes of a stopped run
-	drainDeadline   time.Time          // when a draining worker exits at the latest; zero unless it is draining
-	drainingClients []*hostedClient[T] // the clients whose rounds the drain still waits for
+	outcomeDeadline time.Time // when the worker stops waiting for the last outcomes of a stopped run
 	failures        client.Failures
 
 	wakeups    wakeupQueue[T]
@@ -68,6 +66,7 @@ type worker[T vec.Float] struct {
 	emulator   emulator[T]
 	heartbeats heartbeater
 	sender     sender[T]
+	drain      drain[T]
 	//END
 
 	ctx        context.Context // ends all goroutines //nolint:containedctx // ends with run
@@ -182,6 +181,7 @@ func (w *worker[T]) connectComponents(random *rand.Rand) {
 		cfg: &w.Config, codec: w.codec, folder: &w.folder, leader: &w.leader, wakeups: &w.wakeups,
 		outgoing: make(chan outgoingFrame), frameCopied: make(chan struct{}),
 	}
+	w.drain = drain[T]{cfg: &w.Config, wakeLoopAt: w.wakeups.wakeLoopAt, expediteHeartbeat: w.heartbeats.expedite}
 }
 
 // restoreClients reads worker.json and the clients' state files.
@@ -282,14 +282,14 @@ func (w *worker[T]) runEventLoop(ctx context.Context) error {
 	w.sendHeartbeat()
 	shutdown := ctx.Done()
 	for !w.finished {
-		if !w.drainDeadline.IsZero() && w.advanceDrain() {
+		if w.drain.isActive() && w.drain.advance() {
 			return ctx.Err()
 		}
 		frame, out := w.sender.nextFrame()
 		var err error
 		select {
 		case <-shutdown:
-			if shutdown = nil; !w.startDrain() {
+			if shutdown = nil; !w.drain.start(w.clients) {
 				return ctx.Err()
 			}
 		case m := <-w.inbox:

@@ -24,7 +24,7 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 			w.wakeups.wakeClientAt(c, c.emulatedTrainingEnd)
 			return
 		}
-		if w.leader.heartbeat.Stopped != "" || w.failures.Aside(c.id) || c.isExhausted || !w.drainDeadline.IsZero() {
+		if w.leader.heartbeat.Stopped != "" || w.failures.Aside(c.id) || c.isExhausted || w.drain.isActive() {
 			return
 		}
 		seq, ok := c.Begin()
@@ -35,7 +35,7 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 	}
 	r := c.round
 	switch {
-	case r.inPool, !w.drainDeadline.IsZero(), r.base == nil && !w.acquireBaseModel(c, r):
+	case r.inPool, w.drain.isActive(), r.base == nil && !w.acquireBaseModel(c, r):
 		return
 	case now.Before(r.baseReadyAt):
 		w.wakeups.wakeClientAt(c, r.baseReadyAt)

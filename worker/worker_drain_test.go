@@ -1,0 +1,28 @@
+package worker
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+// An idle client leaves at once. A client that trains is awaited, but only until the deadline.
+func TestDrainWaitsForRoundsUntilItsDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var wakeAt time.Time
+		var heartbeats int
+		d := drain[float64]{
+			cfg: &Config{Drain: time.Minute, Log: zap.NewNop()}, wakeLoopAt: func(at time.Time) { wakeAt = at },
+			expediteHeartbeat: func() { heartbeats++ },
+		}
+		idle, training := &hostedClient[float64]{}, &hostedClient[float64]{round: &activeRound[float64]{inPool: true}}
+		if !d.start([]*hostedClient[float64]{idle, training}) || !d.isActive() || d.advance() || !idle.hasLeft || heartbeats != 1 {
+			t.Fatalf("the idle client has left: %v, after %d heartbeats", idle.hasLeft, heartbeats)
+		}
+		if time.Sleep(time.Until(wakeAt)); !d.advance() || training.hasLeft {
+			t.Error("the drain outlasts its deadline, or the training client counts as delivered")
+		}
+	})
+}
