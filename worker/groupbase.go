@@ -57,12 +57,9 @@ func (w *worker[T]) fetchGroupBase(c *hostedClient[T]) {
 	c.group.isFetchingBase = true
 	d := baseDownload[T]{client: c, version: w.models.retain(w.models.allocate())}
 	d.version.Number = c.group.base
-	runner := taskRunner[T]{
-		w: w, leaderHeartbeatAtStart: w.leader.heartbeat, subjects: w.leader.subjects,
-		result: protocol.Result{Task: protocol.Task{Evaluate: d.version.Number + 1}},
-	}
+	job := w.tasks.newJob(protocol.Result{Task: protocol.Task{Evaluate: d.version.Number + 1}})
 	w.goroutines.Go(func() {
-		if d.err = runner.downloadVersion(w.ctx, d.version.X); d.err != nil {
+		if d.err = job.downloadVersion(w.ctx, d.version.X); d.err != nil {
 			_ = sleep(w.ctx, maxRetryDelay) // an error means that the worker is exiting
 		}
 		select {

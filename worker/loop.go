@@ -45,13 +45,8 @@ type worker[T vec.Float] struct {
 	finished           bool      // the run has stopped, and all outcomes are known or no longer awaited
 	frozenWarning      sync.Once
 
-	currentTask  protocol.Task // the latest task from the leader
-	taskResults  chan taskResult[T]
-	runningTask  protocol.Task      // the task in progress; zero if there is none
-	cancelUpload context.CancelFunc // interrupts the upload of the initial model; nil if there is none
-	initialModel *initialModel[T]   // kept from one attempt to upload it to the next
-	takesTurns   bool               // see hasTwoVectors
-	stateStore   *stateStore
+	takesTurns bool // see hasTwoVectors
+	stateStore *stateStore
 
 	pool               trainingPool[T]
 	inbox              chan any // protocol.Beat, protocol.Notes
@@ -67,6 +62,7 @@ type worker[T vec.Float] struct {
 	heartbeats heartbeater
 	sender     sender[T]
 	drain      drain[T]
+	tasks      taskRunner[T]
 	//END
 
 	ctx        context.Context // ends all goroutines //nolint:containedctx // ends with run
@@ -124,7 +120,6 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 		inbox:      make(chan any, 64+4*n),
 		downloader: downloader[T]{reader: reader, results: make(chan *download[T], 1), backoff: backoff{random: random}},
 	}
-	w.taskResults = make(chan taskResult[T], 1)
 	w.identity = newRunIdentity(&w.Config, d)
 	w.takesTurns = hasTwoVectors(&cfg.Run, modelBytes, n)
 	w.pool = trainingPool[T]{
@@ -150,10 +145,7 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	if modelBytes >= largeModelBytes {
 		debug.FreeOSMemory() // the state files were read whole
 	}
-	w.stateStore = &stateStore{
-		dir: w.Dir, run: &w.Run, log: w.Log, leader: &w.leader, currentStates: w.clientStates,
-		lastPeriodicCheckVersion: w.leader.newestKnownVersion.Version,
-	}
+	w.stateStore.lastPeriodicCheckVersion = w.leader.newestKnownVersion.Version
 	ordinary := d.Ordinary()
 	for _, c := range w.clients {
 		c.Ordinary = ordinary(c.id)
@@ -182,6 +174,11 @@ func (w *worker[T]) connectComponents(random *rand.Rand) {
 		outgoing: make(chan outgoingFrame), frameCopied: make(chan struct{}),
 	}
 	w.drain = drain[T]{cfg: &w.Config, wakeLoopAt: w.wakeups.wakeLoopAt, expediteHeartbeat: w.heartbeats.expedite}
+	w.stateStore = &stateStore{dir: w.Dir, run: &w.Run, log: w.Log, leader: &w.leader, currentStates: w.clientStates}
+	w.tasks = taskRunner[T]{
+		cfg: &w.Config, trainerLog: w.trainerLog, problem: w.problem, leader: &w.leader, models: &w.models, downloader: &w.downloader,
+		stateStore: w.stateStore, results: make(chan taskResult[T], 1),
+	}
 }
 
 // restoreClients reads worker.json and the clients' state files.
@@ -300,7 +297,7 @@ func (w *worker[T]) runEventLoop(ctx context.Context) error {
 			err = w.handleDownloadResult(d)
 		case t := <-w.pool.results:
 			err = w.handleJobResult(t)
-		case a := <-w.taskResults:
+		case a := <-w.tasks.results:
 			err = w.handleTaskResult(a)
 		case out <- frame:
 			<-w.sender.frameCopied
@@ -403,8 +400,8 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 		w.Log.Info("following a new leader", zap.String("node", b.Node), zap.Uint64("term", b.Term))
 		w.sender.connectToLeader(b.Node)
 		w.heartbeats.nameTakenSince = time.Time{}
-		if w.cancelUpload != nil {
-			w.cancelUpload() // the old leader will not respond
+		if w.tasks.cancelUpload != nil {
+			w.tasks.cancelUpload() // the old leader will not respond
 		}
 		for _, c := range w.clients {
 			c.resetSendState()

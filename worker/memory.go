@@ -90,12 +90,7 @@ func hasTwoVectors(run *config.Config, modelBytes int64, clients int) bool {
 
 // mustRoundWait reports whether a round must wait for its turn; see hasTwoVectors.
 func (w *worker[T]) mustRoundWait() bool {
-	return w.takesTurns && (w.downloader.holdsVector() || w.isEvaluatingOtherVersion())
-}
-
-// isEvaluatingOtherVersion reports whether an evaluation holds a version besides the newest.
-func (w *worker[T]) isEvaluatingOtherVersion() bool {
-	return w.runningTask.Evaluate > 0 && w.runningTask.Evaluate-1 != w.models.newest.Number // an evaluation begins after a download
+	return w.takesTurns && (w.downloader.holdsVector() || w.tasks.isEvaluatingOtherVersion())
 }
 
 // mustEvaluationWait reports whether the evaluation of a version that the worker does not have must

@@ -147,7 +147,7 @@ func (w *worker[T]) handleJobResult(t *roundJob[T]) error {
 	if err := w.finishJob(t); err != nil {
 		return err
 	}
-	w.startTask(w.currentTask) // the task may have waited for its turn
+	w.startTask(w.tasks.current) // the task may have waited for its turn
 	return w.advanceClient(c)
 }
 
@@ -163,7 +163,7 @@ func (w *worker[T]) discardRound(c *hostedClient[T], t *roundJob[T]) error {
 	w.releaseVersions(t)
 	c.round = nil
 	c.Abandon()
-	w.startTask(w.currentTask) // the task may have waited for its turn
+	w.startTask(w.tasks.current) // the task may have waited for its turn
 	return w.advanceClient(c)
 }
 

@@ -30,14 +30,14 @@ func (w *worker[T]) startDownloadIfNeeded() {
 	if !w.downloader.needsAttempt(w.models.newest) {
 		return
 	}
-	if w.takesTurns && w.isEvaluatingOtherVersion() { // handleTaskResult calls again
+	if w.takesTurns && w.tasks.isEvaluatingOtherVersion() { // handleTaskResult calls again
 		return
 	}
 	if time.Now().Before(w.downloader.retryAt) {
 		w.wakeups.wakeLoopAt(w.downloader.retryAt)
 		return
 	}
-	w.releaseInitialModel()
+	w.tasks.releaseInitialModel()
 	d := w.downloader.beginAttempt(&w.models, time.Now())
 	pace := func(int) time.Duration { return 0 } // without a pipeline, acquireBaseModel emulates each client's download
 	if w.Emulate && w.Run.Local.Pipeline > 0 && !w.requiresExactBaseVersion {
@@ -72,7 +72,7 @@ func (w *worker[T]) handleDownloadResult(d *download[T]) error {
 	if w.leader.heartbeat.Stopped != "" && w.wantsFinalModel() {
 		w.heartbeats.expedite() // the nodes wait for this download
 	}
-	w.startTask(w.currentTask)
+	w.startTask(w.tasks.current)
 	waiting := w.awaitingModel
 	w.awaitingModel = nil
 	for _, c := range waiting {
