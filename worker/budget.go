@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"sync"
 
-	"go.uber.org/zap"
-
 	"weir/config"
 	"weir/internal/roster"
 	"weir/privacy"
@@ -129,24 +127,4 @@ func (p *roundPayer) chargeSite(ctx context.Context, own budget.Budget, payer bu
 		return fmt.Errorf("%w; restore the file", err)
 	}
 	return err
-}
-
-// dropRoundOfExhaustedClient ends a round that the client could not pay for, or for which its script
-// had no step left. The client begins no other.
-func (w *worker[T]) dropRoundOfExhaustedClient(c *hostedClient[T], t *roundJob[T]) error {
-	if errors.Is(t.err, budget.ErrExhausted) {
-		w.Log.Info("a client has used its privacy budget, and leaves the run", zap.Uint32("client", c.id), zap.Error(t.err))
-	} else {
-		w.markFinished(c)
-	}
-	c.Working, c.isExhausted = 0, true
-	return w.discardRound(c, t)
-}
-
-// leaveIfExhausted lets an exhausted client leave, once its updates have arrived.
-func (w *worker[T]) leaveIfExhausted(c *hostedClient[T]) {
-	if c.isExhausted && !c.hasLeft && c.ToSend(0) == nil {
-		c.hasLeft = true
-		w.heartbeats.expedite()
-	}
 }

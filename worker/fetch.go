@@ -139,25 +139,3 @@ func (l *downloadLink) recordPiece(size int, t time.Duration) {
 		l.windowBytes, l.bytesSinceResize = min(2*l.windowBytes, limit), 0
 	}
 }
-
-// warnOfSlowDownload warns once a client has waited long for a model, and logs when the wait ends.
-func (w *worker[T]) warnOfSlowDownload(now time.Time) {
-	for len(w.awaitingModel) > 0 && !w.awaitingModel[0].isAwaitingModel() {
-		w.awaitingModel[0].inModelQueue = false
-		w.awaitingModel = w.awaitingModel[1:]
-	}
-	long := len(w.awaitingModel) > 0 && now.Sub(w.awaitingModel[0].round.startedAt) >= stallWarningDelay
-	switch {
-	case long && !w.warnedSlowDownload:
-		w.Log.Warn(w.describeSlowDownload(w.awaitingModel[0], now))
-	case !long && w.warnedSlowDownload:
-		w.Log.Info("the delayed model download has finished")
-	}
-	w.warnedSlowDownload = long
-}
-
-func (w *worker[T]) describeSlowDownload(c *hostedClient[T], now time.Time) string {
-	rate := w.downloader.bytesPerSecond(now)
-	return fmt.Sprintf("client %d has waited %v for a model: the download runs at %.2g Mbit/s, and a model is %.2g MB", c.id,
-		now.Sub(c.round.startedAt).Round(time.Second), rate*8/1e6, float64(w.downloader.reader.fullModelBytes)/1e6)
-}

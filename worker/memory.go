@@ -7,6 +7,7 @@ import (
 
 	"weir/compress"
 	"weir/config"
+	"weir/internal/capacity"
 	"weir/problem/program"
 	"weir/trainer"
 	"weir/vec"
@@ -88,33 +89,6 @@ func hasTwoVectors(run *config.Config, modelBytes int64, clients int) bool {
 		run.Local.Start != "predicted"
 }
 
-// mustRoundWait reports whether a round must wait for its turn; see hasTwoVectors.
-func (w *worker[T]) mustRoundWait() bool {
-	return w.takesTurns && (w.downloader.holdsVector() || w.tasks.isEvaluatingOtherVersion())
-}
-
-// mustEvaluationWait reports whether the evaluation of a version that the worker does not have must
-// wait for its turn; see hasTwoVectors.
-func (w *worker[T]) mustEvaluationWait() bool {
-	if !w.takesTurns {
-		return false
-	}
-	for _, c := range w.clients {
-		if c.round != nil && c.round.base != nil {
-			return true
-		}
-	}
-	return w.downloader.holdsVector()
-}
-
-// resumeWaitingRound starts the round that has waited for its turn, if there is one.
-func (w *worker[T]) resumeWaitingRound() error {
-	if !w.takesTurns || len(w.clients) == 0 {
-		return nil
-	}
-	return w.advanceClient(w.clients[0])
-}
-
 // gcPercent returns the garbage, in percent of the live heap, that causes a collection. Vectors have
 // no pointers, so collections are cheap however large the model is.
 func gcPercent(modelBytes int64) int {
@@ -180,4 +154,33 @@ func feedbackVectorCount(rule compress.Feedback) int {
 		return 2
 	}
 	return 0
+}
+
+// EstimateNeed returns the memory and the disk space that a worker needs for a model of dim
+// parameters, if it hosts that many clients and trains on that many cores. Like MaxMemoryBytes, it
+// excludes the data, the clients' states, and whatever trains.
+func EstimateNeed[T vec.Float](run config.Config, dim, clients, cores int) capacity.Need {
+	model, feedback := int64(dim)*int64(vec.Size[T]()), int64(feedbackVectorCount(run.Compress.Feedback))
+	update := model
+	if codec, err := compress.NewCodec[T](run.Compress, dim, run.Seed); err == nil {
+		update = min(update, int64(codec.Fragments())*compress.MaxFrame)
+	}
+	stateFile := feedback*model + int64(run.Local.Pipeline+1)*update
+	return capacity.Need{
+		Process: "a worker (without its trainer)", Parameters: dim,
+		// Every round has a base and a delta, and advances the feedback memory.
+		Memory: capacity.Range{Min: (2 + feedback) * model, Max: MaxMemoryBytes(run, dim, clients, cores)},
+		// A state file is replaced only when its successor is complete.
+		Disk: capacity.Range{Min: max(feedback, 1) * update, Max: int64(clients+min(clients, cores)) * stateFile},
+	}
+}
+
+// checkCapacity says what the run needs, and returns an error if this machine is too small for it.
+func checkCapacity[T vec.Float](cfg *Config, dim int) error {
+	machine, need := capacity.Measure(cfg.Dir), EstimateNeed[T](cfg.Run, dim, len(cfg.Clients), cfg.Cores)
+	if err := machine.Check(need); err != nil {
+		return err
+	}
+	machine.Announce(cfg.Log, need)
+	return nil
 }

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/privacy/budget"
 	"weir/problem"
 	"weir/record"
 	"weir/replica"
@@ -92,4 +94,24 @@ func (w *worker[T]) finishTrainers(ctx context.Context) {
 		e.Export = filepath.Join(w.Dir, record.ExportFolder)
 	}
 	problem.Finish(ctx, w.problem, e)
+}
+
+// dropRoundOfExhaustedClient ends a round that the client could not pay for, or for which its script
+// had no step left. The client begins no other.
+func (w *worker[T]) dropRoundOfExhaustedClient(c *hostedClient[T], t *roundJob[T]) error {
+	if errors.Is(t.err, budget.ErrExhausted) {
+		w.Log.Info("a client has used its privacy budget, and leaves the run", zap.Uint32("client", c.id), zap.Error(t.err))
+	} else {
+		w.markFinished(c)
+	}
+	c.Working, c.isExhausted = 0, true
+	return w.discardRound(c, t)
+}
+
+// leaveIfExhausted lets an exhausted client leave, once its updates have arrived.
+func (w *worker[T]) leaveIfExhausted(c *hostedClient[T]) {
+	if c.isExhausted && !c.hasLeft && c.ToSend(0) == nil {
+		c.hasLeft = true
+		w.heartbeats.expedite()
+	}
 }

@@ -235,3 +235,30 @@ func (w *worker[T]) finishJob(t *roundJob[T]) error {
 	}
 	return nil
 }
+
+// mustRoundWait reports whether a round must wait for its turn; see hasTwoVectors.
+func (w *worker[T]) mustRoundWait() bool {
+	return w.takesTurns && (w.downloader.holdsVector() || w.tasks.isEvaluatingOtherVersion())
+}
+
+// mustEvaluationWait reports whether the evaluation of a version that the worker does not have must
+// wait for its turn; see hasTwoVectors.
+func (w *worker[T]) mustEvaluationWait() bool {
+	if !w.takesTurns {
+		return false
+	}
+	for _, c := range w.clients {
+		if c.round != nil && c.round.base != nil {
+			return true
+		}
+	}
+	return w.downloader.holdsVector()
+}
+
+// resumeWaitingRound starts the round that has waited for its turn, if there is one.
+func (w *worker[T]) resumeWaitingRound() error {
+	if !w.takesTurns || len(w.clients) == 0 {
+		return nil
+	}
+	return w.advanceClient(w.clients[0])
+}
