@@ -31,7 +31,7 @@ type clockOffset struct {
 // toRunTimeLocked converts the local time t to run time. It returns 0 if run time does not
 // currently follow this leader's clock.
 func (l *leader[T]) toRunTimeLocked(t time.Time) int64 {
-	if l.runStartTime.IsZero() || l.n.hasFixedDurations() || l.n.state.Ledger.Stopped() != "" {
+	if l.runStartTime.IsZero() || l.n.cfg.hasFixedDurations() || l.n.state.Ledger.Stopped() != "" {
 		return 0
 	}
 	return max(0, int64(t.Sub(l.runStartTime)))

@@ -152,3 +152,6 @@ func (c *Config) memberURL(m quorum.Member) string {
 	}
 	return "http://" + m.HTTP
 }
+
+// hasFixedDurations reports whether clients.durations fixes the duration of each round.
+func (c *Config) hasFixedDurations() bool { return len(c.Run.Clients.Durations) > 0 }

@@ -137,7 +137,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 		}
 	}
 	latency := int64(0)
-	if !l.runStartTime.IsZero() && !l.n.hasFixedDurations() { // otherwise timestamps do not follow the leader's clock
+	if !l.runStartTime.IsZero() && !l.n.cfg.hasFixedDurations() { // otherwise timestamps do not follow the leader's clock
 		latency = max(0, int64(e.appliedAt.Sub(l.runStartTime))-e.Command.Time)
 	}
 	for _, a := range d.Assign {

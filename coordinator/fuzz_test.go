@@ -250,7 +250,7 @@ func FuzzHello(f *testing.F) {
 	digest := cfg.Digest()
 	f.Fuzz(func(t *testing.T, sender string, data []byte) {
 		l := newTestLeader(t, cfg)
-		l.n.configDigest = digest
+		l.n.joinPolicy.configDigest = digest
 		sender = transport.Token(sender)
 		deliver(t, l, l.heartbeatHandler(t.Context()), transport.Message{
 			Subject: l.subjects.WithSender(sender).Hello(), Reply: "_INBOX." + sender + ".1",

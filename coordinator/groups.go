@@ -63,23 +63,6 @@ func (n *node[T]) newGroupTable() *groupTable[T] {
 	return &groupTable[T]{members: map[uint32]*groupMember{}, heldBases: map[uint32]*ledger.Version[T]{}}
 }
 
-// groupRejectionReason is the part of rejectionReason that concerns secure aggregation.
-func (n *node[T]) groupRejectionReason(h *protocol.Hello) string {
-	g := h.Group
-	switch {
-	case !n.cfg.Run.Aggregate.Secure && g != nil:
-		return "its site has a group, but the run lacks aggregate.secure"
-	case !n.cfg.Run.Aggregate.Secure || h.Table != nil:
-		return ""
-	case g == nil:
-		return "aggregate.secure needs a group in its site.yaml"
-	case !g.IsWellFormed() || int64(g.Client) >= int64(n.cfg.Run.Clients.Count) || len(h.Clients) > 1 ||
-		len(h.Clients) == 1 && h.Clients[0].Client != g.Client || n.cfg.Keys != nil && !n.cfg.Keys.Users.HostsClient(h.Worker, g.Client):
-		return "its group is malformed, or it does not host exactly one client"
-	}
-	return ""
-}
-
 // renewGroupMemberLocked records the group and the offer in a heartbeat, and returns the
 // notification for the worker's client. There is none until this leader knows the whole group.
 func (l *leader[T]) renewGroupMemberLocked(s *replica.State[T], w *workerSession, h *protocol.Hello) []protocol.Note {

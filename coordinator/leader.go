@@ -295,7 +295,7 @@ func (l *leader[T]) nextTimestamp() int64 {
 	switch ledger := s.Ledger; {
 	case !ledger.Started() || ledger.Stopped() != "":
 		l.lastTimestamp = max(l.lastTimestamp, s.Time) // run time is frozen before the start and after the stop
-	case l.n.hasFixedDurations():
+	case l.n.cfg.hasFixedDurations():
 		l.lastTimestamp = max(l.lastTimestamp, s.Time) // only the configured durations advance run time; a restart does not
 	case l.runStartTime.IsZero():
 		l.lastTimestamp = max(l.lastTimestamp, l.n.runTimeLocked())
@@ -341,7 +341,7 @@ func (l *leader[T]) runLoopIteration(ctx context.Context) (time.Duration, error)
 	if err := l.proposeFinishIfDone(ctx); err != nil {
 		return 0, err
 	}
-	if l.n.hasFixedDurations() {
+	if l.n.cfg.hasFixedDurations() {
 		return time.Hour, l.proposeInOrder(ctx)
 	}
 	if err := l.proposeEarlyUpdates(ctx); err != nil {

@@ -63,7 +63,6 @@ func openProblemAndRun[T vec.Float](ctx context.Context, cfg Config) (err error)
 // its components, which have the files node_*.go.
 type node[T vec.Float] struct {
 	cfg             Config
-	configDigest    string // digest of the run's configuration
 	log             *zap.Logger
 	subjects        transport.Subjects
 	problem         problem.Problem[T] // nil unless the node evaluates (evaluate.by)
@@ -77,6 +76,7 @@ type node[T vec.Float] struct {
 	downloads       *downloadServer[T]
 	monitor         *nodeMonitor
 	status          *statusReporter[T]
+	joinPolicy      *joinPolicy
 	interimResultMu sync.Mutex // serialises saveInterim; acquired before mu
 
 	alarms     *alarms.Board
@@ -141,6 +141,7 @@ func newNode[T vec.Float](cfg Config, p problem.Problem[T], cancel context.Cance
 		cfg: &n.cfg, log: n.log, counters: n.counters, alarms: n.alarms, monitor: n.monitor, statusView: &n.statusView,
 		leader: &n.leader, saveInterim: n.saveInterim, raftStarted: n.raftStarted, mu: &n.mu, stateLocked: n.stateLocked, history: n.history,
 	}
+	n.joinPolicy = &joinPolicy{cfg: &n.cfg, statusView: &n.statusView}
 	return n
 }
 
@@ -148,7 +149,7 @@ func runNode[T vec.Float](ctx context.Context, cfg Config, p problem.Problem[T])
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	n := newNode(cfg, p, cancel)
-	n.configDigest = cfg.Run.Digest()
+	n.joinPolicy.configDigest = cfg.Run.Digest()
 	defer n.monitor.peers.Close()
 	exitErr := make(chan error, 1)
 	go func() {

@@ -59,7 +59,7 @@ func (n *node[T]) reconcileConfigLocked(g *replica.Genesis, err error) error {
 		return err
 	case disagreement != nil && err != nil:
 		return fmt.Errorf("%w: %w", replica.ErrOtherRun, disagreement)
-	case next.Rules() == n.cfg.Run.Rules() && next.Digest() == n.configDigest:
+	case next.Rules() == n.cfg.Run.Rules() && next.Digest() == n.joinPolicy.configDigest:
 		return err
 	}
 	restart := &RestartError{next}

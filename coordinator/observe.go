@@ -33,7 +33,7 @@ type machineObserver struct {
 // machines have no effect on the run's times.
 func (l *leader[T]) recordsMachinesLocked() bool {
 	s := l.n.state
-	return s.Genesis != nil && semantics.Has(s.Genesis.Rules, semantics.RecordedMachines) && !l.n.hasFixedDurations() && !l.finishProposed
+	return s.Genesis != nil && semantics.Has(s.Genesis.Rules, semantics.RecordedMachines) && !l.n.cfg.hasFixedDurations() && !l.finishProposed
 }
 
 // observeHostLocked logs all clients of a client's worker, unless the log has that client's host.

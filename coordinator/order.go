@@ -16,9 +16,6 @@ import (
 // does not advance time until every working client has its base model, and with a pipeline
 // that of its next round. A cluster therefore makes the same decisions as the simulator.
 
-// hasFixedDurations reports whether clients.durations fixes the duration of each round.
-func (n *node[T]) hasFixedDurations() bool { return len(n.cfg.Run.Clients.Durations) > 0 }
-
 // proposeInOrder proposes arrivals and ticks in virtual-time order until the next event is not yet
 // available.
 func (l *leader[T]) proposeInOrder(ctx context.Context) error {

@@ -71,7 +71,7 @@ type timestampedUpdate struct {
 // shouldPreAggregate reports whether pre-aggregating u is possible, and likely to make the log smaller.
 func (l *leader[T]) shouldPreAggregate(u *update) bool {
 	n, f := l.n, &l.preAggregator
-	if f.disabled || n.logRecorder != nil || n.hasFixedDurations() || u.rejectionReason != ledger.None {
+	if f.disabled || n.logRecorder != nil || n.cfg.hasFixedDurations() || u.rejectionReason != ledger.None {
 		return false
 	}
 	n.mu.Lock()

@@ -386,7 +386,7 @@ func (l *leader[T]) proposeEvaluation(ctx context.Context, metrics problem.Metri
 	}
 	m := replica.Evaluation{Metrics: metrics, Time: l.nextTimestamp()}
 	l.withLockedState(func(s *replica.State[T]) {
-		if n.hasFixedDurations() {
+		if n.cfg.hasFixedDurations() {
 			m.Time = s.Time
 		}
 		m.Version = e.current.Number

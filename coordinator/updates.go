@@ -26,7 +26,7 @@ func (l *leader[T]) handleUpdate(ctx context.Context, u *update) error {
 	case l.proposedRoundByClient[u.client] == u.seq:
 		n.rateLimiter.chargeSender(u.worker, uselessMessageCost)
 		return nil // a resend of an update that is already proposed
-	case u.seq > clientState.Seq || n.hasFixedDurations() && clientState.Awaited && u.seq == clientState.Seq:
+	case u.seq > clientState.Seq || n.cfg.hasFixedDurations() && clientState.Awaited && u.seq == clientState.Seq:
 		old := l.earlyUpdates[clientRound{u.client, u.seq}]
 		l.earlyUpdates[clientRound{u.client, u.seq}], buffered = u, true
 		if old != nil {
@@ -100,7 +100,7 @@ func (l *leader[T]) timestampAndPropose(ctx context.Context, u *update) error {
 func (l *leader[T]) recordArrival(u *update, now int64) {
 	l.proposedRoundByClient[u.client] = u.seq
 	u.report.Logged = l.assignmentLatencyNanos[u.client]
-	if u.rejectionReason == ledger.None && !l.n.hasFixedDurations() {
+	if u.rejectionReason == ledger.None && !l.n.cfg.hasFixedDurations() {
 		took := l.estimateTransferTime(u, now)
 		l.n.alarms.RecordRoundTimes(u.client, u.worker, u.seq, &u.report, took)
 		if host := l.clientHosts.get(u.client); host != nil {

@@ -13,7 +13,6 @@ import (
 	"weir/internal/roster"
 	"weir/internal/semantics"
 	"weir/ledger"
-	"weir/problem"
 	"weir/protocol"
 	"weir/replica"
 	"weir/transport"
@@ -35,30 +34,22 @@ func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message
 	}
 	return func(m transport.Message) {
 		h := new(protocol.Hello)
-		if len(m.Data) > maxBytes || protocol.Decode(m.Data, h) != nil || !n.isSentBy(m, h.Worker) ||
+		if len(m.Data) > maxBytes || protocol.Decode(m.Data, h) != nil || !n.joinPolicy.isSentBy(m, h.Worker) ||
 			h.Process == "" || transport.Token(h.Process) != h.Process {
 			n.rateLimiter.rejectMessage(m.Sender(), "malformed hello", invalidMessageTokenCost+float64(len(m.Data))/uselessBytesPerToken)
 			return
 		}
 		// With fixed durations or offers, workers send an extra heartbeat every round. An offer is
 		// charged later, unless it is new.
-		if !n.hasFixedDurations() && !(n.cfg.Run.Aggregate.Secure && h.HasOffer()) {
+		if !n.cfg.hasFixedDurations() && !(n.cfg.Run.Aggregate.Secure && h.HasOffer()) {
 			n.rateLimiter.chargeSender(m.Sender(), heartbeatTokenCost)
 		}
 		if n.hasLostCommits(h.Newest) {
 			n.failOnLostCommits(h.Worker, h.Version)
 			return
 		}
-		if h.Config != "" && h.Config != n.configDigest {
-			l.rejectWorker(h, m.Reply, n.configMismatchReply())
-			return
-		}
-		if p := n.mismatchedProblem(h); p != nil {
-			l.rejectWorker(h, m.Reply, protocol.Sync{Refused: "its problem is not the run's", Problem: p})
-			return
-		}
-		if why := cmp.Or(n.rejectionReason(h), n.groupRejectionReason(h)); why != "" {
-			l.rejectWorker(h, m.Reply, protocol.Sync{Refused: why})
+		if refusal := n.joinPolicy.findRefusal(h); refusal.Refused != "" {
+			l.rejectWorker(h, m.Reply, refusal)
 			return
 		}
 		l.runOnLoop(ctx, func() {
@@ -73,13 +64,6 @@ func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message
 	}
 }
 
-// isSentBy reports whether m was sent by the named worker. With keys, names are valid subject
-// tokens and NATS has authenticated the sender. Without keys, a name may contain characters that
-// its subject token does not.
-func (n *node[T]) isSentBy(m transport.Message, worker string) bool {
-	return worker == m.Sender() || n.cfg.Keys == nil && transport.Token(worker) == m.Sender()
-}
-
 func (l *leader[T]) rejectWorker(h *protocol.Hello, reply string, s protocol.Sync) {
 	n := l.n
 	n.counters.countRejection("worker")
@@ -91,30 +75,6 @@ func (l *leader[T]) rejectWorker(h *protocol.Hello, reply string, s protocol.Syn
 	s.Beat = n.newHeartbeatLocked(l.term)
 	n.mu.Unlock()
 	l.replyToHeartbeat(reply, s)
-}
-
-// configMismatchReply builds the rejection for a worker whose config differs. It includes the run's
-// config so that the worker can compute the difference, because nodes never parse YAML from other
-// machines.
-func (n *node[T]) configMismatchReply() protocol.Sync {
-	s := protocol.Sync{Refused: "its config is not the run's"}
-	if n.cfg.Shared {
-		s.Refused += " (or does another run with the same name use this NATS server?)"
-	}
-	if own := n.statusView.Load().genesis.Config; len(own) < protocol.MaxMessage/2 { // a larger config could exceed the message size limit
-		s.Config = string(own)
-	}
-	return s
-}
-
-// mismatchedProblem returns the run's problem if it is known and differs from the worker's, and
-// otherwise nil.
-func (n *node[T]) mismatchedProblem(h *protocol.Hello) *problem.Description {
-	own := n.statusView.Load()
-	if own.matchesProblem(h.Problem) {
-		return nil
-	}
-	return own.problem
 }
 
 func (l *leader[T]) replyToHeartbeat(reply string, s protocol.Sync) {
@@ -267,35 +227,6 @@ func (l *leader[T]) dropUnhostedClients(w *workerSession, h *protocol.Hello) {
 	}
 }
 
-// rejectionReason returns why a worker may not join the run, or "" if it may. With keys, the user
-// list assigns clients to workers. Without keys, a client belongs to the worker that hosts it until
-// that worker's lease expires.
-func (n *node[T]) rejectionReason(h *protocol.Hello) string {
-	view := n.statusView.Load()
-	p := view.problem
-	if p.Means() > 0 && view.genesis != nil && view.genesis.Rules.AveragesValues() && !h.Rules.AveragesValues() {
-		return "its weir version is too old to average this model's statistics, such as BatchNorm's: upgrade the worker"
-	}
-	named := make(map[uint32]bool, len(h.Clients))
-	for _, m := range h.Clients {
-		if int(m.Client) >= n.cfg.Run.Clients.Count {
-			return fmt.Sprintf("client %d: the run has clients 0 to %d", m.Client, n.cfg.Run.Clients.Count-1)
-		}
-		if n.cfg.Keys != nil && !n.cfg.Keys.Users.HostsClient(h.Worker, m.Client) {
-			return fmt.Sprintf("client %d is not assigned to this worker in the user list created by weir keys", m.Client)
-		}
-		if named[m.Client] || !m.Sound() || !h.Covers(m.Client) {
-			return fmt.Sprintf("client %d is listed twice or out of range, or its round duration %v is invalid", m.Client, time.Duration(m.Cycle))
-		}
-		named[m.Client] = true
-		if p != nil && !p.Private && !(h.OwnSizes && m.Samples > 0) && m.Samples != uint64(p.Samples[m.Client]) {
-			return fmt.Sprintf("client %d has %d samples on the worker but %d in the run: check that the data sets are the same", m.Client, m.Samples,
-				p.Samples[m.Client])
-		}
-	}
-	return ""
-}
-
 // countMissingClientsLocked returns how many more clients must join before the run can start.
 func (l *leader[T]) countMissingClientsLocked(s *replica.State[T]) int {
 	if s.Ledger.Started() {
@@ -429,7 +360,7 @@ func (l *leader[T]) registerClients(ctx context.Context) error {
 			}
 			continue
 		}
-		if n.hasFixedDurations() { // use the configured duration instead of the measured one
+		if n.cfg.hasFixedDurations() { // use the configured duration instead of the measured one
 			m.Cycle = fleet.Compute(m.Client, 1)
 		}
 		c := ledger.Command{Kind: ledger.Register, Time: now, Client: m.Client, Samples: m.Samples, Cycle: m.Cycle}
