@@ -87,7 +87,7 @@ func (l *leader[T]) proposeAggregationResult(ctx context.Context, version uint64
 		if err := l.proposeOrEndTerm(ctx, c); err != nil {
 			return
 		}
-		if err := l.awaitPipelineSpace(ctx); err != nil {
+		if err := l.proposer.awaitPipelineSpace(ctx); err != nil {
 			l.endTerm(err)
 			return
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -20,7 +19,7 @@ var errFrameOutOfOrder = errors.New("a frame of the initial model is out of orde
 // resumeInitialModel continues the initial model that the log has begun for the problem p. It
 // states in the reply which frames the log has: none if the model must start again.
 func (l *leader[T]) resumeInitialModel(ctx context.Context, p *problem.Description, reply *protocol.Reply) error {
-	if err := l.awaitPipeline(ctx, l.proposer.isIdle); err != nil { // frames that were proposed count too
+	if err := l.proposer.awaitPipeline(ctx, l.proposer.isIdle); err != nil { // frames that were proposed count too
 		return err
 	}
 	var frames int
@@ -55,29 +54,9 @@ func (l *leader[T]) proposeInitialModel(ctx context.Context, frames []byte) erro
 	}
 	t.initialModelDone = t.initialModelFrames == t.initialModelCodec.Fragments()
 	// A pipeline full of large entries would delay raft's heartbeats to the other nodes.
-	return l.awaitPipeline(ctx, func() bool { return l.proposer.batchesInFlight.Load() < maxInitialModelBatches })
+	return l.proposer.awaitPipeline(ctx, func() bool { return l.proposer.batchesInFlight.Load() < maxInitialModelBatches })
 }
 
 // maxInitialModelBatches limits the frames of the initial model that are proposed but not applied.
 // It equals the frames that raft sends and syncs at once.
 const maxInitialModelBatches = 8
-
-// awaitPipelineSpace blocks until the proposal pipeline has space.
-func (l *leader[T]) awaitPipelineSpace(ctx context.Context) error {
-	return l.awaitPipeline(ctx, func() bool { return l.proposer.batchesInFlight.Load() < proposalPipelineDepth })
-}
-
-// awaitPipeline applies backpressure: it sends the pending proposals, and blocks until the state of
-// the proposal pipeline satisfies ready.
-func (l *leader[T]) awaitPipeline(ctx context.Context, ready func() bool) error {
-	for {
-		if err := l.proposer.flush(ctx); err != nil || ready() {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(time.Millisecond):
-		}
-	}
-}

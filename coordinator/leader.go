@@ -19,7 +19,7 @@ import (
 )
 
 // leader holds a node's state for one term as leader. It receives heartbeats and updates from
-// workers (workers.go, updates.go), proposes log entries (proposals.go), and notifies workers of
+// workers (workers.go, updates.go), proposes log entries (leader_proposer.go), and notifies workers of
 // the ledger's decisions (notifications.go). This state is not replicated: a new leader rebuilds it
 // from the log and the workers' heartbeats.
 //
@@ -161,7 +161,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer l.endTerm(nil)
-	wg.Go(func() { l.awaitProposals(ctx) })
+	wg.Go(func() { l.proposer.awaitProposals(ctx, l.endTerm, l.wakeLoop) })
 	if n.problem != nil {
 		wg.Go(func() { l.runEvaluationLoop(ctx) })
 	}
@@ -264,23 +264,6 @@ func (l *leader[T]) loop(ctx context.Context) error {
 		}
 		if err != nil {
 			return err
-		}
-	}
-}
-
-// awaitProposals waits for each proposed batch to be applied, and ends the term if a batch fails.
-func (l *leader[T]) awaitProposals(ctx context.Context) {
-	for {
-		select {
-		case f := <-l.proposer.futures:
-			if err := f.Error(); err != nil {
-				l.endTerm(err)
-				return
-			}
-			l.proposer.markDone()
-			l.wakeLoop()
-		case <-ctx.Done():
-			return
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -156,4 +157,41 @@ func forEachBatchEntry(l *raft.Log, verified bool, do func(replica.Logged) error
 		return fmt.Errorf("%w: a frame of %d bytes belongs to no entry", replica.ErrEntry, len(frame))
 	}
 	return nil
+}
+
+// awaitPipelineSpace blocks until the proposal pipeline has space.
+func (p *batchProposer) awaitPipelineSpace(ctx context.Context) error {
+	return p.awaitPipeline(ctx, func() bool { return p.batchesInFlight.Load() < proposalPipelineDepth })
+}
+
+// awaitPipeline applies backpressure: it sends the pending proposals, and blocks until the state of
+// the proposal pipeline satisfies ready.
+func (p *batchProposer) awaitPipeline(ctx context.Context, ready func() bool) error {
+	for {
+		if err := p.flush(ctx); err != nil || ready() {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(time.Millisecond):
+		}
+	}
+}
+
+// awaitProposals waits for each proposed batch to be applied, and ends the term if a batch fails.
+func (p *batchProposer) awaitProposals(ctx context.Context, endTerm func(error), wakeLoop func()) {
+	for {
+		select {
+		case f := <-p.futures:
+			if err := f.Error(); err != nil {
+				endTerm(err)
+				return
+			}
+			p.markDone()
+			wakeLoop()
+		case <-ctx.Done():
+			return
+		}
+	}
 }
