@@ -26,14 +26,14 @@ func (l *leader[T]) updateFinalDownloads() {
 	var isStopped bool
 	l.withLockedState(func(s *replica.State[T]) { isStopped = s.Ledger.Stopped() != "" })
 	if isStopped && d.deadline == 0 {
-		d.deadline = l.leaseClock.now + cmp.Or(time.Duration(p.ExitTimeout), trainer.DefaultExitTimeout)
+		d.deadline = l.sessions.leaseClock.now + cmp.Or(time.Duration(p.ExitTimeout), trainer.DefaultExitTimeout)
 	}
 	arePending := false
-	for _, w := range l.workers {
+	for _, w := range l.sessions.workers {
 		isUnknown := p.Isolate && w.problemDigest == "" // the worker has not reached this leader yet
 		arePending = arePending || (w.lacksFinalModel || isUnknown) && !w.leftGracefully
 	}
-	arePending = arePending && (!isStopped || l.leaseClock.now < d.deadline)
+	arePending = arePending && (!isStopped || l.sessions.leaseClock.now < d.deadline)
 	if d.arePending.Swap(arePending) && !arePending && isStopped {
 		l.mustAnnounceStop = true
 	}

@@ -88,7 +88,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 		delete(l.proposedRoundByClient, e.Client)
 	}
 	if e.Version != nil && e.Version.Updates > 0 {
-		l.n.alarms.RecordCommit(l.leaseClock.read())
+		l.n.alarms.RecordCommit(l.sessions.leaseClock.read())
 		l.n.alarms.RecordStaleness(e.Version.Version, e.Version.StalenessMean)
 	}
 	if e.Kind == replica.EvaluationEntry && l.n.state.Journal.Coverage.Missing == 0 {
@@ -114,7 +114,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	}
 	if e.Kind == replica.AdmissionEntry {
 		l.clientsToNotify[e.Command.Client] = true
-		l.n.alarms.RecordRoundEnd(e.Command.Client, e.Command.Seq, l.leaseClock.read())
+		l.n.alarms.RecordRoundEnd(e.Command.Client, e.Command.Seq, l.sessions.leaseClock.read())
 		l.n.alarms.RecordVerdict(e.Command.Client, e.Command.Seq, d.Reason)
 		l.checkOversizedLocked(e.Command.Client, d.Reason)
 		l.recordRoundResult(&e.Command)
@@ -143,7 +143,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	for _, a := range d.Assign {
 		l.clientsToNotify[a.Client] = true
 		l.observeHostLocked(a.Client)
-		l.n.alarms.RecordRoundStart(a.Client, a.Seq, l.leaseClock.read())
+		l.n.alarms.RecordRoundStart(a.Client, a.Seq, l.sessions.leaseClock.read())
 		l.assignmentLatencyNanos[a.Client] = latency
 		l.n.alarms.RecordSelection(a.Client, l.n.state.Ledger)
 	}

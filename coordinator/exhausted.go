@@ -19,8 +19,8 @@ func (l *leader[T]) recordExhaustedClientsLocked(s *replica.State[T], w *workerS
 			continue
 		}
 		w.exhaustedClients = append(w.exhaustedClients, id)
-		if s.Ledger.Standing(id).Present && l.clientHosts.get(id) == nil && !l.reconnectGracePeriodOver { // it told an earlier leader
-			l.departedClients = append(l.departedClients, clientLastSeen{id, l.windowCountAtTermStart, true})
+		if s.Ledger.Standing(id).Present && l.sessions.clientHosts.get(id) == nil && !l.sessions.reconnectGracePeriodOver { // it told an earlier leader
+			l.sessions.departedClients = append(l.sessions.departedClients, clientLastSeen{id, l.sessions.windowCountAtTermStart, true})
 		}
 	}
 	slices.Sort(w.exhaustedClients)
@@ -37,7 +37,7 @@ func (l *leader[T]) resolveExhaustion(ctx context.Context) error {
 		return nil
 	}
 	isExhausted := map[uint32]bool{}
-	for _, w := range l.workers {
+	for _, w := range l.sessions.workers {
 		for _, id := range w.exhaustedClients {
 			isExhausted[id] = true
 		}

@@ -39,7 +39,7 @@ func (l *leader[T]) recordRoundResult(c *ledger.Command) {
 	if !failed || l.failures.stopProposed || !l.failures.Hopeless(l.n.cfg.Run.Clients.Count) {
 		return
 	}
-	for _, w := range l.workers {
+	for _, w := range l.sessions.workers {
 		if len(w.clients) > 0 && !slices.ContainsFunc(w.clients, func(id uint32) bool { return l.failures.Row[id] > 0 }) {
 			return
 		}

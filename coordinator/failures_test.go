@@ -17,7 +17,7 @@ func TestEveryClientFails(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			l := newTestLeader(t, loadConfig(t, fuzzedRun))
 			if c.name == "one worker" {
-				l.workers["another"] = &workerSession{name: "another", clients: []uint32{7}}
+				l.sessions.workers["another"] = &workerSession{name: "another", clients: []uint32{7}}
 			}
 			for i := range uint32(3) {
 				void := protocol.Frame{Report: &protocol.Report{Void: 1, Failure: c.failure}}

@@ -180,11 +180,11 @@ func newTestLeader(tb testing.TB, cfg config.Config) *leader[float32] {
 	n.state.Genesis = &replica.Genesis{Run: "1a", Secret: []byte("secret")}
 	applyRunStart(tb, n)
 	l := n.newLeader(1, func(error) {})
-	l.subjects, l.startProposed, l.windowCountAtTermStart = n.subjects.WithRun("1a"), true, n.state.Ledger.Mark()
-	l.restoreSessionsLocked(n.state)
+	l.subjects, l.startProposed, l.sessions.windowCountAtTermStart = n.subjects.WithRun("1a"), true, n.state.Ledger.Mark()
+	l.sessions.restoreSessionsLocked(n.state.Holders)
 	for i := range uint32(cfg.Clients.Count) {
-		host := l.workers[fuzzedWorker]
-		l.clientHosts.set(i, host)
+		host := l.sessions.workers[fuzzedWorker]
+		l.sessions.clientHosts.set(i, host)
 		host.clients = append(host.clients, i)
 	}
 	n.leader.Store(l)
@@ -257,7 +257,7 @@ func FuzzHello(f *testing.F) {
 			Data: data,
 		})
 		for i := range uint32(cfg.Clients.Count) {
-			if home := l.clientHosts.get(i); sender != fuzzedWorker && (home == nil || home.name != fuzzedWorker) {
+			if home := l.sessions.clientHosts.get(i); sender != fuzzedWorker && (home == nil || home.name != fuzzedWorker) {
 				t.Errorf("client %d was taken over", i)
 			}
 		}

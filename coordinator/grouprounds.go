@@ -115,7 +115,7 @@ func (l *leader[T]) appendGroupNotesLocked(s *replica.State[T], client uint32, n
 		return
 	}
 	for i, id := range g.members {
-		if host := l.clientHosts.get(id); host != nil {
+		if host := l.sessions.clientHosts.get(id); host != nil {
 			notes[host] = append(notes[host], l.newGroupNoteLocked(s, g, i))
 		}
 	}
@@ -177,7 +177,7 @@ type maskedMessage struct {
 func (in *updateReceiver[T]) handleMaskedFrame(m transport.Message) {
 	l, n := in.l, in.l.n
 	client, process, validSubject := n.subjects.ParseUpdate(m.Subject)
-	host := l.clientHosts.get(client)
+	host := l.sessions.clientHosts.get(client)
 	if !validSubject || host == nil || host.process != process || transport.Token(host.name) != m.Sender() {
 		n.rateLimiter.rejectMessage(m.Sender(), "another process's client", frameTokenCost(len(m.Data)))
 		return
@@ -209,7 +209,7 @@ func (in *updateReceiver[T]) handleMaskedFrame(m transport.Message) {
 // update once all frames of all members have arrived.
 func (l *leader[T]) handleMaskedMessage(ctx context.Context, m *maskedMessage) error {
 	g, f := l.groups.byClient[m.client], &m.frame
-	if g == nil || l.clientHosts.get(m.client) == nil || l.clientHosts.get(m.client).process != m.host.process {
+	if g == nil || l.sessions.clientHosts.get(m.client) == nil || l.sessions.clientHosts.get(m.client).process != m.host.process {
 		l.n.rateLimiter.rejectMessage(m.host.name, ledger.UnknownClient.String(), frameTokenCost(m.bytes))
 		return nil
 	}
@@ -275,7 +275,7 @@ func (l *leader[T]) notifyGroupMember(g *group[T], index int, host *workerSessio
 // newGroupUpdate returns the update of a group's round, without frames.
 func (l *leader[T]) newGroupUpdate(g *group[T]) *update {
 	u := &update{client: g.client, worker: l.groups.members[g.client].worker, seq: g.round.seq, baseVersion: g.round.base}
-	if host := l.clientHosts.get(g.client); host != nil {
+	if host := l.sessions.clientHosts.get(g.client); host != nil {
 		u.process = host.process
 	}
 	return u

@@ -161,14 +161,14 @@ func (t *groupTable[T]) listWorkers(clients []uint32) string {
 
 // findDisconnectedMembers returns the members of g that no worker hosts.
 func (l *leader[T]) findDisconnectedMembers(g *group[T]) []uint32 {
-	return slices.DeleteFunc(slices.Clone(g.members), func(id uint32) bool { return l.clientHosts.get(id) != nil })
+	return slices.DeleteFunc(slices.Clone(g.members), func(id uint32) bool { return l.sessions.clientHosts.get(id) != nil })
 }
 
 // countMissingGroupMembers is countMissingClientsLocked with secure aggregation.
 func (l *leader[T]) countMissingGroupMembers() int {
 	missing := l.n.cfg.Run.Clients.Count
 	for id := range l.groups.members {
-		if l.clientHosts.get(id) != nil {
+		if l.sessions.clientHosts.get(id) != nil {
 			missing--
 		}
 	}
@@ -239,9 +239,9 @@ func (t *groupTable[T]) newRegistration(g *group[T]) ledger.Command {
 // group's round, so a complete group whose round cannot finish leaves too, and returns next time.
 func (l *leader[T]) planGroupPresenceLocked(s *replica.State[T]) (commands []ledger.Command) {
 	t := l.groups
-	l.missingClientCount.Store(0)
+	l.sessions.missingClientCount.Store(0)
 	for id := range uint32(s.Ledger.Clients()) {
-		if g := t.byClient[id]; l.reconnectGracePeriodOver && s.Ledger.Standing(id).Present && (g == nil || g.client != id) {
+		if g := t.byClient[id]; l.sessions.reconnectGracePeriodOver && s.Ledger.Standing(id).Present && (g == nil || g.client != id) {
 			commands = append(commands, ledger.Command{Kind: ledger.Leave, Client: id}) // a member has not reached this leader
 		}
 	}
@@ -302,7 +302,7 @@ func (t *groupTable[T]) planDeparture(g *group[T], missing []uint32, isPrivate b
 // readmitGroup reports whether a complete group may return. One that was excluded for oversized
 // updates needs a restart of the worker that hosts its client.
 func (l *leader[T]) readmitGroup(g *group[T]) bool {
-	admitted, forgiven := l.failures.tryReadmit(g.client, l.clientHosts.get(g.client).process)
+	admitted, forgiven := l.failures.tryReadmit(g.client, l.sessions.clientHosts.get(g.client).process)
 	if forgiven {
 		l.n.alarms.SetOversizedAlarm(g.client, "", 0, false)
 	}

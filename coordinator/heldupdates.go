@@ -37,7 +37,7 @@ func (l *leader[T]) acknowledgeHeldUpdates() {
 	l.withLockedState(func(s *replica.State[T]) {
 		maps.DeleteFunc(a.nextAckTimes, func(r clientRound, _ time.Time) bool { return l.proposedRoundByClient[r.client] != r.seq })
 		for client, seq := range l.proposedRoundByClient {
-			round, host := clientRound{client, seq}, l.clientHosts.get(client)
+			round, host := clientRound{client, seq}, l.sessions.clientHosts.get(client)
 			switch at, isKnown := a.nextAckTimes[round]; {
 			case !isKnown:
 				a.nextAckTimes[round] = now

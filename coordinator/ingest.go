@@ -47,7 +47,7 @@ func (in *updateReceiver[T]) handleFrame(m transport.Message) {
 	codec := n.state.Model.Codec()
 	rules := n.state.Ledger.Rules()
 	n.mu.Unlock()
-	host := in.l.clientHosts.get(client)
+	host := in.l.sessions.clientHosts.get(client)
 	in.dropExpiredUpdates()
 	switch {
 	case !validSubject || !clientState.Present:
@@ -158,7 +158,7 @@ func (in *updateReceiver[T]) dropExpiredUpdates() {
 	}
 	in.lastExpiryCheckTime = now
 	for client, u := range in.partialUpdates {
-		host := in.l.clientHosts.get(client)
+		host := in.l.sessions.clientHosts.get(client)
 		if host == nil || host.process != u.process || now.Sub(u.lastFrameTime) > partialUpdateTimeout {
 			in.dropPartialUpdate(client)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -31,38 +30,30 @@ type leader[T vec.Float] struct {
 	endTerm  context.CancelCauseFunc
 	subjects transport.Subjects
 
+	// The components, which have the files leader_*.go.
+	sessions *sessionTable
+
 	// Only the leader loop accesses these fields.
-	workers                   map[string]*workerSession // by worker name
-	pendingJoins              []pendingJoin
-	leaseClock                leaseClock
-	skippedHeartbeats         int    // heartbeats skipped since the last one was sent
-	lastCheckedClient         uint32 // the client most recently checked for an overdue round
-	tasks                     taskState[T]
-	schemaAgreement           schemaAgreement
-	departedClients           []clientLastSeen           // clients to remove from the run at the next lease check
-	returnedClients           []clientLastSeen           // clients whose worker was unresponsive and returned within its lease
-	joiningClients            map[uint32]protocol.Member // connected clients that are not yet registered in the ledger
-	lastDownloadRoundByClient map[uint32]uint64          // newest round whose base model each client has downloaded
-	proposedRoundByClient     map[uint32]uint64          // round of each client's update that is proposed but not yet applied
-	assignmentLatencyNanos    map[uint32]int64           // nanoseconds from proposing to applying each client's newest assignment
-	earlyUpdates              map[clientRound]*update    // complete updates that arrived before their assignment or out of order
-	preAggregator             preAggregator[T]
-	failures                  failureTracker
-	observer                  machineObserver
-	groups                    *groupTable[T]                    // nil without secure aggregation
-	clientsToNotify           map[uint32]bool                   // clients whose worker needs a notification
-	memoryEpoch               uint32                            // feedback epoch of the update memory; see notifyMemoryResetLocked
-	mustAnnounceStop          bool                              // the run has stopped, and a heartbeat must announce that
-	pendingEntries            []replica.Entry                   // digests and clock offsets waiting to be proposed
-	clockOffsets              map[workerProcessKey]*clockOffset // clock offsets of workers and nodes
-	lastTimestamp             int64                             // newest timestamp issued, in nanoseconds of run time
-	lastUpdateTimestamp       int64                             // timestamp of the newest update
-	runStartTime              time.Time                         // local time at which the run time was 0; zero before the run starts
-	lastTickedWindowDeadline  int64                             // window deadline for which the newest tick was proposed
-	reconnectGracePeriodOver  bool                              // the first lease period, for workers to reclaim their clients, is over
-	windowCountAtTermStart    uint64                            // the ledger's window count (Ledger.Mark) at the start of the term
-	startProposed             bool                              // the Start command has been proposed
-	finishProposed            bool                              // the Finish entry has been proposed
+	skippedHeartbeats        int // heartbeats skipped since the last one was sent
+	tasks                    taskState[T]
+	proposedRoundByClient    map[uint32]uint64       // round of each client's update that is proposed but not yet applied
+	assignmentLatencyNanos   map[uint32]int64        // nanoseconds from proposing to applying each client's newest assignment
+	earlyUpdates             map[clientRound]*update // complete updates that arrived before their assignment or out of order
+	preAggregator            preAggregator[T]
+	failures                 failureTracker
+	observer                 machineObserver
+	groups                   *groupTable[T]                    // nil without secure aggregation
+	clientsToNotify          map[uint32]bool                   // clients whose worker needs a notification
+	memoryEpoch              uint32                            // feedback epoch of the update memory; see notifyMemoryResetLocked
+	mustAnnounceStop         bool                              // the run has stopped, and a heartbeat must announce that
+	pendingEntries           []replica.Entry                   // digests and clock offsets waiting to be proposed
+	clockOffsets             map[workerProcessKey]*clockOffset // clock offsets of workers and nodes
+	lastTimestamp            int64                             // newest timestamp issued, in nanoseconds of run time
+	lastUpdateTimestamp      int64                             // timestamp of the newest update
+	runStartTime             time.Time                         // local time at which the run time was 0; zero before the run starts
+	lastTickedWindowDeadline int64                             // window deadline for which the newest tick was proposed
+	startProposed            bool                              // the Start command has been proposed
+	finishProposed           bool                              // the Finish entry has been proposed
 
 	// Other goroutines send input to the leader loop through these fields.
 	pendingEvents  pendingEvents // guarded by node.mu
@@ -72,11 +63,9 @@ type leader[T vec.Float] struct {
 	windowSealed   chan struct{} // signals that a window is waiting for the external aggregation program
 
 	// These fields are shared with other goroutines.
-	clientHosts        clientHosts  // written only by the leader loop
-	missingClientCount atomic.Int64 // clients still needed to start the run; written only by the leader loop
-	finalDownloads     finalDownloads
-	proposer           *batchProposer
-	bufferQuota        *bufferQuota
+	finalDownloads finalDownloads
+	proposer       *batchProposer
+	bufferQuota    *bufferQuota
 }
 
 // termRetryDelay is the delay before a node that is still the raft leader restarts its leader loop.
@@ -127,30 +116,27 @@ func (n *node[T]) runLeaderTerm(ctx context.Context) {
 }
 
 func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T] {
-	return &leader[T]{
+	l := &leader[T]{
 		n: n, term: term, endTerm: stop, lastTickedWindowDeadline: -1,
-		workers:    map[string]*workerSession{},
-		leaseClock: leaseClock{lastTick: time.Now()},
 		tasks: taskState[T]{
 			taskTimeByWorker: map[string]time.Duration{}, revokedTasksByWorker: map[string]int{}, timeout: initialTaskTimeout,
 		},
-		joiningClients:            map[uint32]protocol.Member{},
-		lastDownloadRoundByClient: map[uint32]uint64{},
-		proposedRoundByClient:     map[uint32]uint64{},
-		assignmentLatencyNanos:    map[uint32]int64{},
-		earlyUpdates:              map[clientRound]*update{},
-		failures:                  failureTracker{excludedProcesses: map[uint32]string{}},
-		groups:                    n.newGroupTable(),
-		clientsToNotify:           map[uint32]bool{},
-		clockOffsets:              map[workerProcessKey]*clockOffset{},
-		updates:                   make(chan *update, 64),
-		eventLoopCalls:            make(chan func(), 64),
-		wake:                      make(chan struct{}, 1),
-		windowSealed:              make(chan struct{}, 1),
-		clientHosts:               make(clientHosts, n.cfg.Run.Clients.Count),
-		proposer:                  newBatchProposer(n.quorum.Propose),
-		bufferQuota:               newBufferQuota(n.modelBytes()),
+		proposedRoundByClient:  map[uint32]uint64{},
+		assignmentLatencyNanos: map[uint32]int64{},
+		earlyUpdates:           map[clientRound]*update{},
+		failures:               failureTracker{excludedProcesses: map[uint32]string{}},
+		groups:                 n.newGroupTable(),
+		clientsToNotify:        map[uint32]bool{},
+		clockOffsets:           map[workerProcessKey]*clockOffset{},
+		updates:                make(chan *update, 64),
+		eventLoopCalls:         make(chan func(), 64),
+		wake:                   make(chan struct{}, 1),
+		windowSealed:           make(chan struct{}, 1),
+		proposer:               newBatchProposer(n.quorum.Propose),
+		bufferQuota:            newBufferQuota(n.modelBytes()),
 	}
+	l.sessions = newSessionTable(&n.cfg, n.log)
+	return l
 }
 
 // run initialises the term, subscribes to workers' messages, and runs the leader loop until ctx is
@@ -174,7 +160,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 	n.leader.Store(l)
 	s := n.state
 	needsGenesis, needsResume := s.Genesis == nil, s.ResumeIsDue()
-	l.startProposed, l.windowCountAtTermStart = s.Ledger.Started(), s.Ledger.Mark()
+	l.startProposed, l.sessions.windowCountAtTermStart = s.Ledger.Started(), s.Ledger.Mark()
 	l.failures.Sound = s.Ledger.Version() > 0
 	n.mu.Unlock()
 	if needsGenesis { // the run needs its id before any worker can join
@@ -194,7 +180,8 @@ func (l *leader[T]) run(ctx context.Context) error {
 	}
 	l.subjects = n.subjects.WithRun(n.runID())
 	l.withLockedState(func(s *replica.State[T]) {
-		l.restoreSessionsLocked(s)
+		l.failures.hasExhaustedClients = len(s.Journal.Exhausted) > 0 // their workers may be gone for good
+		l.sessions.restoreSessionsLocked(s.Holders)
 		n.evalQueue.enqueueIfDueLocked(s) // an earlier leader may have left an evaluation unfinished
 	})
 	in := newUpdateReceiver(ctx, l)
@@ -392,12 +379,12 @@ func (l *leader[T]) proposeFinishIfDone(ctx context.Context) error {
 // hasNoEvaluator reports whether nobody can evaluate: the node has no data, and no worker that
 // could take the task is connected although the term's first lease period has passed.
 func (l *leader[T]) hasNoEvaluator() bool {
-	for _, w := range l.workers {
-		if l.n.cfg.Run.Evaluate.By != "clients" || w.hasClientData() || len(l.pendingJoins) > 0 {
+	for _, w := range l.sessions.workers {
+		if l.n.cfg.Run.Evaluate.By != "clients" || w.hasClientData() || len(l.sessions.pendingJoins) > 0 {
 			return false
 		}
 	}
-	return l.n.problem == nil && l.leaseClock.now >= protocol.Lease
+	return l.n.problem == nil && !l.sessions.isInFirstLease()
 }
 
 // wakeLoop wakes the leader loop without blocking.

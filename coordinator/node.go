@@ -139,7 +139,8 @@ func newNode[T vec.Float](cfg Config, p problem.Problem[T], cancel context.Cance
 	}
 	n.status = &statusReporter[T]{
 		cfg: &n.cfg, log: n.log, counters: n.counters, alarms: n.alarms, monitor: n.monitor, statusView: &n.statusView,
-		leader: &n.leader, saveInterim: n.saveInterim, raftStarted: n.raftStarted, mu: &n.mu, stateLocked: n.stateLocked, history: n.history,
+		findSessions: n.findSessions, saveInterim: n.saveInterim, raftStarted: n.raftStarted,
+		mu: &n.mu, stateLocked: n.stateLocked, history: n.history,
 	}
 	n.joinPolicy = &joinPolicy{cfg: &n.cfg, statusView: &n.statusView}
 	return n
@@ -233,6 +234,14 @@ func (n *node[T]) newState(rows replica.Rows) (*replica.State[T], error) {
 
 // stateLocked returns the replicated state. Components must not keep it: a snapshot replaces it.
 func (n *node[T]) stateLocked() *replica.State[T] { return n.state }
+
+// findSessions returns the leader's sessions, or nil if this node is not the leader.
+func (n *node[T]) findSessions() *sessionTable {
+	if l := n.leader.Load(); l != nil {
+		return l.sessions
+	}
+	return nil
+}
 
 func (n *node[T]) quorumConfig() quorum.Config {
 	c := &n.cfg

@@ -15,7 +15,6 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
-	"weir/config"
 	"weir/coordinator/alarms"
 	"weir/coordinator/quorum"
 	"weir/coordinator/web"
@@ -30,17 +29,17 @@ import (
 
 // statusReporter implements web.Node. It is safe for concurrent use.
 type statusReporter[T vec.Float] struct {
-	cfg         *Config
-	log         *zap.Logger
-	counters    *counters
-	alarms      *alarms.Board
-	monitor     *nodeMonitor
-	statusView  *atomic.Pointer[statusView]
-	leader      *atomic.Pointer[leader[T]]
-	saveInterim func() error
-	raftStarted <-chan struct{}
-	quorum      *quorum.Server // set before raft starts
-	startupStep atomic.Value   // a string that describes the current startup step
+	cfg          *Config
+	log          *zap.Logger
+	counters     *counters
+	alarms       *alarms.Board
+	monitor      *nodeMonitor
+	statusView   *atomic.Pointer[statusView]
+	findSessions func() *sessionTable // nil unless this node is the leader
+	saveInterim  func() error
+	raftStarted  <-chan struct{}
+	quorum       *quorum.Server // set before raft starts
+	startupStep  atomic.Value   // a string that describes the current startup step
 
 	mu          *sync.Mutex // node.mu, which guards the fields below
 	stateLocked func() *replica.State[T]
@@ -95,30 +94,14 @@ func (p *statusReporter[T]) runStatus() web.Status {
 	for _, m := range v.metrics {
 		s.Metrics[m.Name] = m.Value
 	}
-	if l := p.leader.Load(); l != nil && !v.started {
-		s.Waiting = int(l.missingClientCount.Load())
+	sessions := p.findSessions()
+	if sessions != nil && !v.started {
+		s.Waiting = int(sessions.missingClientCount.Load())
 	}
 	if s.Awaits = p.alarms.BlockingClients(); s.Waiting > 0 {
-		s.Awaits = p.leader.Load().missingWorkers()
+		s.Awaits = sessions.missingWorkers()
 	}
 	return s
-}
-
-// missingWorkers lists the expected workers whose clients have not connected, each with those
-// clients.
-func (l *leader[T]) missingWorkers() (names []string) {
-	for _, w := range l.n.cfg.Workers {
-		var missing []uint32
-		for id := range w.Clients.All() {
-			if l.clientHosts.get(id) == nil && !l.schemaAgreement.hasSummary(id) {
-				missing = append(missing, id)
-			}
-		}
-		if len(missing) > 0 {
-			names = append(names, fmt.Sprintf("%s (%s)", w.ID, config.NewClientIDs(missing)))
-		}
-	}
-	return names
 }
 
 // nodeStatus returns the status of this node.
@@ -195,8 +178,8 @@ func (p *statusReporter[T]) clientStatusLocked(id uint32) web.ClientStatus {
 	if wanted := k.Computed + k.Blocked; wanted > 0 {
 		s.Blocked = float64(k.Blocked) / float64(wanted)
 	}
-	if l := p.leader.Load(); l != nil {
-		if host := l.clientHosts.get(id); host != nil {
+	if sessions := p.findSessions(); sessions != nil {
+		if host := sessions.clientHosts.get(id); host != nil {
 			s.SetWorker(host.name, state.Ledger.Started())
 		}
 	}
@@ -229,8 +212,8 @@ func (p *statusReporter[T]) Report() web.Report {
 // workerStatuses returns the status of all workers, ordered by their first client. It returns nil
 // on a follower.
 func (p *statusReporter[T]) workerStatuses() (all []web.WorkerStatus) {
-	l := p.leader.Load()
-	if l == nil {
+	sessions := p.findSessions()
+	if sessions == nil {
 		return nil
 	}
 	p.mu.Lock()
@@ -239,7 +222,7 @@ func (p *statusReporter[T]) workerStatuses() (all []web.WorkerStatus) {
 	p.mu.Unlock()
 	indexByName := map[string]int{}
 	for client := range uint32(p.cfg.Run.Clients.Count) {
-		w := l.clientHosts.get(client)
+		w := sessions.clientHosts.get(client)
 		if w == nil {
 			continue
 		}

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"errors"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"go.uber.org/zap"
@@ -17,7 +16,7 @@ func TestStatusReporterDescribesClientsAndStartup(t *testing.T) {
 	cfg := loadConfig(t, fuzzedRun)
 	p := &statusReporter[float32]{
 		cfg: &Config{Run: cfg}, log: zap.NewNop(), mu: new(sync.Mutex), stateLocked: newTestState(t, cfg),
-		leader: new(atomic.Pointer[leader[float32]]),
+		findSessions: func() *sessionTable { return nil },
 	}
 	p.stateLocked().Decide(ledger.Command{Kind: ledger.Register, Samples: 1}, nil)
 	all := p.clientStatuses()

@@ -16,7 +16,7 @@ func (l *leader[T]) notifyWorkers() {
 		for client := range l.clientsToNotify {
 			if l.groups != nil {
 				l.appendGroupNotesLocked(s, client, notes)
-			} else if host := l.clientHosts.get(client); host != nil {
+			} else if host := l.sessions.clientHosts.get(client); host != nil {
 				notes[host] = append(notes[host], s.Note(client))
 			}
 		}
@@ -37,7 +37,7 @@ func (l *leader[T]) notifyWorkers() {
 // sendClientState sends a client's state to its worker. Any goroutine may call it. The members
 // of a group get their state from handleMaskedMessage instead.
 func (l *leader[T]) sendClientState(client uint32) {
-	host := l.clientHosts.get(client)
+	host := l.sessions.clientHosts.get(client)
 	if host == nil || l.groups != nil {
 		return
 	}
@@ -82,7 +82,7 @@ const maxSkippedHeartbeats = 3
 // local.pipeline, because pipelined clients learn of new versions from heartbeats.
 func (l *leader[T]) sendHeartbeatIfDue() {
 	l.skippedHeartbeats++
-	if l.skippedHeartbeats > maxSkippedHeartbeats || l.leaseClock.now < protocol.Lease || l.n.cfg.Run.Local.Pipeline > 0 {
+	if l.skippedHeartbeats > maxSkippedHeartbeats || l.sessions.isInFirstLease() || l.n.cfg.Run.Local.Pipeline > 0 {
 		l.skippedHeartbeats = 0
 		l.sendHeartbeat()
 	}

@@ -38,7 +38,7 @@ func (l *leader[T]) recordsMachinesLocked() bool {
 
 // observeHostLocked logs all clients of a client's worker, unless the log has that client's host.
 func (l *leader[T]) observeHostLocked(client uint32) {
-	o, w := &l.observer, l.clientHosts.get(client)
+	o, w := &l.observer, l.sessions.clientHosts.get(client)
 	if w == nil || o.hostByClient[client] == w.name || !l.recordsMachinesLocked() {
 		return
 	}
@@ -47,7 +47,7 @@ func (l *leader[T]) observeHostLocked(client uint32) {
 	}
 	var moved []uint32
 	for _, id := range append([]uint32{client}, w.clients...) {
-		if l.clientHosts.get(id) == w && o.hostByClient[id] != w.name {
+		if l.sessions.clientHosts.get(id) == w && o.hostByClient[id] != w.name {
 			o.hostByClient[id], moved = w.name, append(moved, id)
 		}
 	}
@@ -59,7 +59,7 @@ func (l *leader[T]) observeHostLocked(client uint32) {
 // observeMachinesLocked logs new events and, when due, the nodes' load. It does so once per tick of
 // the lease clock while the run is in progress, and a last time when isFinal is set.
 func (l *leader[T]) observeMachinesLocked(isFinal bool) {
-	o, now, ledger := &l.observer, l.leaseClock.now, l.n.state.Ledger
+	o, now, ledger := &l.observer, l.sessions.leaseClock.now, l.n.state.Ledger
 	if !isFinal && (now == o.lastCheck || ledger.Stopped() != "") || !ledger.Started() || !l.recordsMachinesLocked() {
 		return
 	}
@@ -82,15 +82,15 @@ func (l *leader[T]) observeMachinesLocked(isFinal bool) {
 // collectMembershipEvents returns the changes of leader and workers since the last call.
 func (l *leader[T]) collectMembershipEvents() (events []record.Event) {
 	before := l.observer.sessions
-	if before != nil && maps.Equal(before, l.workers) {
+	if before != nil && maps.Equal(before, l.sessions.workers) {
 		return nil
 	}
-	l.observer.sessions = maps.Clone(l.workers)
+	l.observer.sessions = maps.Clone(l.sessions.workers)
 	if before == nil {
 		return []record.Event{{Kind: record.LeaderElected, Machine: l.n.cfg.Node}}
 	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
-		switch old, current := before[name], l.workers[name]; {
+		switch old, current := before[name], l.sessions.workers[name]; {
 		case current != nil && current.process == old.process:
 		case old.leftGracefully:
 			events = append(events, record.Event{Kind: record.WorkerLeft, Machine: name})
@@ -98,8 +98,8 @@ func (l *leader[T]) collectMembershipEvents() (events []record.Event) {
 			events = append(events, record.Event{Kind: record.WorkerLost, Machine: name})
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(l.workers)) {
-		if old := before[name]; old == nil || old.process != l.workers[name].process {
+	for _, name := range slices.Sorted(maps.Keys(l.sessions.workers)) {
+		if old := before[name]; old == nil || old.process != l.sessions.workers[name].process {
 			events = append(events, record.Event{Kind: record.WorkerJoined, Machine: name})
 		}
 	}

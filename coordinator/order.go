@@ -79,7 +79,7 @@ func (l *leader[T]) takeNextEvent() (u *update, tick bool, now int64) {
 				arrives = max(s.Clients[i].Assigned, s.Clients[i].Arrived+s.Fleet.Compute(i, k.Seq))
 			}
 		}
-		if l.lastDownloadRoundByClient[i] < newestRound {
+		if l.sessions.lastDownloadRoundByClient[i] < newestRound {
 			return nil, false, 0
 		}
 		if arrives < at {

@@ -10,7 +10,7 @@ import (
 // checkOversizedLocked raises an alarm for a client whose updates keep exceeding the norm bound,
 // and removes the client once the roster excludes it.
 func (l *leader[T]) checkOversizedLocked(client uint32, why ledger.Reason) {
-	host := l.clientHosts.get(client)
+	host := l.sessions.clientHosts.get(client)
 	if host == nil && why == ledger.TooLarge { // there is no process to exclude
 		return
 	}
@@ -24,7 +24,7 @@ func (l *leader[T]) checkOversizedLocked(client uint32, why ledger.Reason) {
 	case roster.Excluded:
 		l.n.alarms.SetOversizedAlarm(client, host.name, refused, true)
 		l.failures.excludedProcesses[client] = host.process
-		l.departedClients = append(l.departedClients, clientLastSeen{client: client, windowCount: l.n.state.Ledger.Mark()})
+		l.sessions.departedClients = append(l.sessions.departedClients, clientLastSeen{client: client, windowCount: l.n.state.Ledger.Mark()})
 		l.n.log.Error("excluding a client whose updates keep exceeding aggregate.max_norm; restart its worker to readmit it",
 			zap.Uint32("client", client), zap.String("worker", host.name), zap.Int("refused", refused))
 	}

@@ -11,7 +11,7 @@ import (
 // is started again. One that has sent a few of them is forgiven.
 func TestClientsWithLargeUpdatesAreLeftOut(t *testing.T) {
 	l := newTestLeader(t, loadConfig(t, fuzzedRun))
-	l.clientHosts.set(0, &workerSession{name: "worker-1", process: "first"})
+	l.sessions.clientHosts.set(0, &workerSession{name: "worker-1", process: "first"})
 	decide := func(times int, why ledger.Reason) (alarm string) {
 		for range times {
 			l.checkOversizedLocked(0, why)
@@ -27,11 +27,11 @@ func TestClientsWithLargeUpdatesAreLeftOut(t *testing.T) {
 	if text := decide(1, ledger.TooLarge); !strings.Contains(text, "client 0 on worker-1: 3 updates were refused as too large") {
 		t.Errorf("three large updates: %q", text)
 	}
-	if text := decide(9, ledger.None); text != "" || len(l.departedClients) > 0 {
+	if text := decide(9, ledger.None); text != "" || len(l.sessions.departedClients) > 0 {
 		t.Errorf("its updates count again: %s", text)
 	}
-	if text := decide(20, ledger.TooLarge); !strings.Contains(text, "the client is excluded") || len(l.departedClients) != 1 {
-		t.Errorf("twenty large updates: %q, %d clients leave", text, len(l.departedClients))
+	if text := decide(20, ledger.TooLarge); !strings.Contains(text, "the client is excluded") || len(l.sessions.departedClients) != 1 {
+		t.Errorf("twenty large updates: %q, %d clients leave", text, len(l.sessions.departedClients))
 	}
 	if admitted, _ := l.failures.tryReadmit(0, "first"); admitted {
 		t.Error("it comes back with the same process")

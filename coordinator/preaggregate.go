@@ -158,7 +158,7 @@ func (l *leader[T]) recordSummedUpdate(u timestampedUpdate, frameCount int) {
 	if f.flushDelay = singleFrameFlushDelay; frameCount > 1 {
 		f.flushDelay = multiFrameFlushDelay
 	}
-	if host, deadline := l.clientHosts.get(u.client), time.Now().Add(f.flushDelay); deadline.Before(f.flushDeadline) &&
+	if host, deadline := l.sessions.clientHosts.get(u.client), time.Now().Add(f.flushDelay); deadline.Before(f.flushDeadline) &&
 		(host == nil || !host.heedsRepeatedAcks) {
 		f.flushDeadline = deadline
 	}

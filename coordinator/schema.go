@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/config"
 	"weir/ledger"
 	"weir/problem"
 	"weir/problem/learn/dataset"
@@ -44,38 +45,39 @@ func (l *leader[T]) handleTableSummary(ctx context.Context, h *protocol.Hello, r
 		l.rejectWorker(h, reply, protocol.Sync{Refused: err.Error()})
 		return nil
 	}
+	a := &l.sessions.schemaAgreement
 	var s protocol.Sync
 	l.withLockedState(func(state *replica.State[T]) {
 		if s.Beat = l.n.newHeartbeatLocked(l.term); state.Problem != nil {
-			l.schemaAgreement.schema = state.Problem.Schema
+			a.schema = state.Problem.Schema
 		}
 	})
-	if l.schemaAgreement.schema == nil && s.Stopped == "" {
-		l.schemaAgreement.tableSummariesByClient.Store(h.Clients[0].Client, dataset.SiteTable{Site: h.Worker, TableSummary: h.Table})
+	if a.schema == nil && s.Stopped == "" {
+		a.tableSummariesByClient.Store(h.Clients[0].Client, dataset.SiteTable{Site: h.Worker, TableSummary: h.Table})
 		var err error
-		if l.schemaAgreement.missingSummaries, err = l.agreeOnSchemaIfDue(); err != nil {
+		if a.missingSummaries, err = a.agreeIfDue(&l.n.cfg.Run, l.sessions.leaseClock.now); err != nil {
 			l.n.log.Error("the sites' tables do not match", zap.Error(err))
 			return l.proposeCommand(ctx, ledger.Command{Kind: ledger.Stop, Time: l.nextTimestamp(), Why: replica.Failure(err.Error())})
 		}
 	}
-	s.Schema = l.schemaAgreement.schema
+	s.Schema = a.schema
 	l.replyToHeartbeat(reply, s)
 	return nil
 }
 
-// agreeOnSchemaIfDue derives the schema once enough summaries have arrived. Until then it returns
+// agreeIfDue derives the schema once enough summaries have arrived. Until then it returns
 // the number of missing summaries.
-func (l *leader[T]) agreeOnSchemaIfDue() (missing int, err error) {
-	a, clients := &l.schemaAgreement, &l.n.cfg.Run.Clients
+func (a *schemaAgreement) agreeIfDue(run *config.Config, now time.Duration) (missing int, err error) {
+	clients := &run.Clients
 	byClient := map[uint32]dataset.SiteTable{}
 	for client, table := range a.tableSummariesByClient.Range {
 		byClient[client.(uint32)] = table.(dataset.SiteTable)
 	}
 	if a.minClientsReachedAt == 0 && clients.Minimum > 0 && len(byClient) >= clients.Minimum {
-		a.minClientsReachedAt = max(1, l.leaseClock.now)
+		a.minClientsReachedAt = max(1, now)
 	}
 	if missing = clients.Count - len(byClient); missing > 0 &&
-		(a.minClientsReachedAt == 0 || l.leaseClock.now-a.minClientsReachedAt < schemaGracePeriod) {
+		(a.minClientsReachedAt == 0 || now-a.minClientsReachedAt < schemaGracePeriod) {
 		return missing, nil
 	}
 	var sites []dataset.SiteTable

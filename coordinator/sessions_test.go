@@ -52,7 +52,7 @@ func TestWorkerRunsTwice(t *testing.T) {
 // Time in which a leader's process was stopped does not count against its workers.
 func TestLeasesStandStillWithTheirLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &leader[float64]{leaseClock: leaseClock{lastTick: time.Now()}}
+		l := &sessionTable{leaseClock: leaseClock{lastTick: time.Now()}}
 		w := &workerSession{}
 		time.Sleep(time.Hour)
 		l.leaseClock.tick()

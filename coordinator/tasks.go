@@ -78,15 +78,15 @@ func (l *leader[T]) selectTask() protocol.Task {
 // an evaluation after a restart or failover would cover only the first workers but be reported as
 // covering all clients.
 func (l *leader[T]) updateWorkersReconnectedLocked(s *replica.State[T]) bool {
-	if !l.tasks.workersReconnected && l.leaseClock.now < protocol.Lease {
-		for _, w := range l.workers {
+	if !l.tasks.workersReconnected && l.sessions.isInFirstLease() {
+		for _, w := range l.sessions.workers {
 			if w.isRestored && len(s.Journal.Exhausted) > 0 { // the log does not say which worker has those clients
 				return false
 			}
 		}
 		for i := range uint32(s.Ledger.Clients()) {
 			// A worker hosts its clients from its first heartbeat on, but gets tasks only once its join is in the log.
-			if host := l.clientHosts.get(i); s.Ledger.Standing(s.FindContributor(i)).Present && (host == nil || len(host.clients) == 0) {
+			if host := l.sessions.clientHosts.get(i); s.Ledger.Standing(s.FindContributor(i)).Present && (host == nil || len(host.clients) == 0) {
 				return false
 			}
 		}
@@ -105,7 +105,7 @@ func (l *leader[T]) assignTask(ctx context.Context) error {
 	if t.Task == (protocol.Task{}) {
 		return nil
 	}
-	maps.DeleteFunc(t.assignees, func(w *workerSession, r *protocol.Result) bool { return r == nil && l.workers[w.name] != w })
+	maps.DeleteFunc(t.assignees, func(w *workerSession, r *protocol.Result) bool { return r == nil && l.sessions.workers[w.name] != w })
 	federated := t.Evaluate > 0 && l.n.cfg.Run.Evaluate.By == "clients"
 	if !federated {
 		l.revokeTimedOutTask()
@@ -114,7 +114,7 @@ func (l *leader[T]) assignTask(ctx context.Context) error {
 		if _, has := t.assignees[w]; has || !federated && len(t.assignees) > 0 || federated && !w.hasClientData() {
 			continue
 		}
-		t.assignees[w], t.initialModelCodec, t.initialModelFrames, t.lastProgressTime = nil, nil, 0, l.leaseClock.read()
+		t.assignees[w], t.initialModelCodec, t.initialModelFrames, t.lastProgressTime = nil, nil, 0, l.sessions.leaseClock.read()
 		var notes protocol.Notes
 		l.withLockedState(func(*replica.State[T]) { notes = protocol.Notes{Newest: l.n.signedVersionLocked(), Task: t.Task} })
 		l.sendNotifications(w, notes)
@@ -126,7 +126,7 @@ func (l *leader[T]) assignTask(ctx context.Context) error {
 // worker is available.
 func (l *leader[T]) revokeTimedOutTask() {
 	t := &l.tasks
-	if l.leaseClock.now-t.lastProgressTime < t.timeout || len(l.rankAvailableWorkers()) < 2 {
+	if l.sessions.leaseClock.now-t.lastProgressTime < t.timeout || len(l.rankAvailableWorkers()) < 2 {
 		return
 	}
 	for w := range t.assignees {
@@ -142,8 +142,8 @@ func (l *leader[T]) revokeTimedOutTask() {
 // estimated as the network time of a round, which penalises slow links.
 func (l *leader[T]) rankAvailableWorkers() []*workerSession {
 	var all []*workerSession
-	for _, w := range l.workers {
-		if !l.isUnresponsive(w) {
+	for _, w := range l.sessions.workers {
+		if !l.sessions.isUnresponsive(w) {
 			all = append(all, w)
 		}
 	}
@@ -199,11 +199,11 @@ var errTaskNotAssigned = errors.New("the task is not assigned to this worker")
 // handleResult validates and processes a worker's task result, and fills in the reply.
 func (l *leader[T]) handleResult(ctx context.Context, worker string, r *protocol.Result, reply *protocol.Reply) error {
 	t := &l.tasks
-	w := l.workers[worker]
+	w := l.sessions.workers[worker]
 	if before, has := t.assignees[w]; !has || before != nil || w.process != r.Process || t.Task != r.Task {
 		return errTaskNotAssigned
 	}
-	now := l.leaseClock.read()
+	now := l.sessions.leaseClock.read()
 	if t.Describe && r.Problem == nil && len(r.Frames) == 0 { // a request for an acknowledgement is no progress
 		reply.Received = t.initialModelFrames
 		return nil

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"weir/ledger"
@@ -14,7 +15,7 @@ func (l *leader[T]) handleUpdate(ctx context.Context, u *update) error {
 	n := l.n
 	var clientState ledger.Standing
 	l.withLockedState(func(s *replica.State[T]) { clientState = s.Ledger.Standing(u.client) })
-	host, buffered := l.clientHosts.get(u.client), false
+	host, buffered := l.sessions.clientHosts.get(u.client), false
 	defer func() {
 		if !buffered {
 			l.bufferQuota.release(u)
@@ -69,6 +70,17 @@ func (l *leader[T]) proposeEarlyUpdates(ctx context.Context) error {
 	return nil
 }
 
+// dropEarlyUpdatesOf drops the early updates of the clients that w has just taken over.
+func (l *leader[T]) dropEarlyUpdatesOf(w *workerSession) {
+	maps.DeleteFunc(l.earlyUpdates, func(r clientRound, u *update) bool {
+		if l.sessions.clientHosts.get(r.client) != w {
+			return false
+		}
+		l.bufferQuota.release(u)
+		return true
+	})
+}
+
 // minUpdateSpacing is the minimum difference between two updates' timestamps, so that the record
 // shows their order.
 const minUpdateSpacing = int64(time.Microsecond)
@@ -103,7 +115,7 @@ func (l *leader[T]) recordArrival(u *update, now int64) {
 	if u.rejectionReason == ledger.None && !l.n.cfg.hasFixedDurations() {
 		took := l.estimateTransferTime(u, now)
 		l.n.alarms.RecordRoundTimes(u.client, u.worker, u.seq, &u.report, took)
-		if host := l.clientHosts.get(u.client); host != nil {
+		if host := l.sessions.clientHosts.get(u.client); host != nil {
 			host.transferTime = max(took, 1)
 		}
 	}

@@ -22,7 +22,7 @@ func newLeaderWithPartialUpdates(t *testing.T) (*leader[float32], *workerSession
 	l := n.newLeader(1, nil)
 	mallory := &workerSession{name: "mallory", process: "first"}
 	for client := range uint32(cfg.Clients.Count) {
-		l.clientHosts.set(client, mallory)
+		l.sessions.clientHosts.set(client, mallory)
 		s.Decide(ledger.Command{Kind: ledger.Register, Client: client, Samples: 1}, nil)
 	}
 	s.Decide(ledger.Command{Kind: ledger.Start}, nil)
@@ -34,13 +34,13 @@ func newLeaderWithPartialUpdates(t *testing.T) (*leader[float32], *workerSession
 func TestWithheldUpdatesAreDropped(t *testing.T) {
 	for name, after := range map[string]func(l *leader[float32]){
 		"the worker is gone": func(l *leader[float32]) {
-			for client := range l.clientHosts {
-				l.clientHosts.set(uint32(client), nil)
+			for client := range l.sessions.clientHosts {
+				l.sessions.clientHosts.set(uint32(client), nil)
 			}
 		},
 		"another process has the clients": func(l *leader[float32]) {
-			for client := range l.clientHosts {
-				l.clientHosts.set(uint32(client), &workerSession{name: "mallory", process: "second"})
+			for client := range l.sessions.clientHosts {
+				l.sessions.clientHosts.set(uint32(client), &workerSession{name: "mallory", process: "second"})
 			}
 		},
 		"no frame comes": func(*leader[float32]) { time.Sleep(partialUpdateTimeout) },
@@ -50,7 +50,7 @@ func TestWithheldUpdatesAreDropped(t *testing.T) {
 				l, mallory := newLeaderWithPartialUpdates(t)
 				in := newUpdateReceiver(t.Context(), l)
 				codec := l.n.state.Model.Codec()
-				for client := range l.clientHosts {
+				for client := range l.sessions.clientHosts {
 					update, _, err := codec.NewEncoder().Encode(nil, compress.ID{Client: uint32(client), Seq: 1}, nil,
 						slices.Repeat([]float32{1}, codec.Dim()))
 					if err != nil {
@@ -68,7 +68,7 @@ func TestWithheldUpdatesAreDropped(t *testing.T) {
 				}
 				time.Sleep(partialUpdateTimeout / 2)
 				in.dropExpiredUpdates()
-				if least := len(l.clientHosts) * codec.Dim() * 4; l.bufferQuota.reservedBytes < least {
+				if least := len(l.sessions.clientHosts) * codec.Dim() * 4; l.bufferQuota.reservedBytes < least {
 					t.Fatalf("%d bytes are taken by updates of %d", l.bufferQuota.reservedBytes, least)
 				}
 				after(l)
@@ -100,7 +100,7 @@ func TestBegunUpdatesAreCharged(t *testing.T) {
 func TestEarlyUpdatesAreDroppedWithTheirClient(t *testing.T) {
 	l, mallory := newLeaderWithPartialUpdates(t)
 	const size = 1000
-	for client := range l.clientHosts {
+	for client := range l.sessions.clientHosts {
 		l.bufferQuota.reserve(mallory.name, size)
 		if err := l.handleUpdate(t.Context(), &update{
 			client: uint32(client), worker: mallory.name, process: mallory.process, seq: 2,

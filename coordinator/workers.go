@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/coordinator/alarms"
 	"weir/internal/build"
 	"weir/internal/roster"
 	"weir/internal/semantics"
@@ -94,7 +95,7 @@ func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, repl
 		s = protocol.Sync{Beat: n.newHeartbeatLocked(l.term), Rules: chooseWorkerRules(state.Genesis.Rules, h)}
 	})
 	isOwner := ownerProcess == h.Process
-	other, what := l.findConflictingSession(h)
+	other, what := l.sessions.findConflictingSession(h)
 	switch {
 	case other != nil:
 		if other.lastRejectedProcess != h.Process {
@@ -116,8 +117,7 @@ func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, repl
 	if !h.Leaving {
 		return nil
 	}
-	w := l.workers[h.Worker]
-	w.lastHeartbeat, w.leftGracefully = l.leaseClock.now-protocol.Lease, true
+	l.sessions.endSession(l.sessions.workers[h.Worker])
 	return l.proposer.add(ctx, replica.Holder{Worker: h.Worker})
 }
 
@@ -140,13 +140,13 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	state := l.processEventsLocked()
-	w := l.workers[h.Worker]
+	w := l.sessions.workers[h.Worker]
 	if w == nil || w.process != h.Process { // the session expired, but no other process has taken the name
 		w = &workerSession{name: h.Worker, process: h.Process}
-		l.workers[h.Worker] = w
+		l.sessions.workers[h.Worker] = w
 	}
-	returned := w.wasUnresponsive || l.isUnresponsive(w)
-	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.leaseClock.now, false, h.Step, h.Problem
+	returned := w.wasUnresponsive || l.sessions.isUnresponsive(w)
+	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.sessions.leaseClock.now, false, h.Step, h.Problem
 	w.isRestored = false
 	w.nanosSinceJoin.Store(h.Joined)
 	if w.lacksFinalModel = h.LacksFinalModel; state.Problem != nil {
@@ -160,21 +160,21 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	}
 	s.Time = l.toRunTimeLocked(time.Now())
 	w.lastReplyTime = s.Time
-	l.dropUnhostedClients(w, h)
+	l.sessions.dropUnhostedClients(w, h)
 	w.clients = slices.DeleteFunc(w.clients, h.Covers)
 	for _, m := range h.Clients {
 		w.clients = append(w.clients, m.Client)
-		l.clientHosts.set(m.Client, w)
-		l.lastDownloadRoundByClient[m.Client] = m.Held
+		l.sessions.clientHosts.set(m.Client, w)
+		l.sessions.lastDownloadRoundByClient[m.Client] = m.Held
 		switch {
 		case l.groups != nil: // registerGroups registers the client's group
 			continue
 		case h.Leaving:
-			delete(l.joiningClients, m.Client)
+			delete(l.sessions.joiningClients, m.Client)
 		case !state.Ledger.Standing(m.Client).Present:
 			admitted, forgiven := l.failures.tryReadmit(m.Client, h.Process)
 			if admitted {
-				l.joiningClients[m.Client] = m
+				l.sessions.joiningClients[m.Client] = m
 			}
 			if forgiven {
 				n.alarms.SetOversizedAlarm(m.Client, "", 0, false)
@@ -188,43 +188,14 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	if returned && !h.Leaving {
 		for _, client := range w.clients {
 			if state.Ledger.Standing(client).Present {
-				l.returnedClients = append(l.returnedClients, clientLastSeen{client: client, windowCount: w.windowCountAtHeartbeat})
+				l.sessions.returnedClients = append(l.sessions.returnedClients, clientLastSeen{client: client, windowCount: w.windowCountAtHeartbeat})
 			}
 		}
 	}
 	n.rateLimiter.setClientCount(transport.Token(h.Worker), len(w.clients))
 	w.windowCountAtHeartbeat = state.Ledger.Mark()
-	s.Waiting, s.Task, s.Step = l.countMissingClientsLocked(state), l.assignedTask(w), l.fastestStepTime()
+	s.Waiting, s.Task, s.Step = l.countMissingClientsLocked(state), l.assignedTask(w), l.sessions.fastestStepTime()
 	return s
-}
-
-// fastestStepTime returns the shortest local step time that any worker has reported, in
-// nanoseconds, or 0 if none has.
-func (l *leader[T]) fastestStepTime() (step float64) {
-	for _, w := range l.workers {
-		if w.fastestStepNanos > 0 && (step == 0 || w.fastestStepNanos < step) {
-			step = w.fastestStepNanos
-		}
-	}
-	return step
-}
-
-// dropUnhostedClients schedules the removal of clients that w no longer hosts.
-func (l *leader[T]) dropUnhostedClients(w *workerSession, h *protocol.Hello) {
-	if slices.EqualFunc(w.clients, h.Clients, func(id uint32, m protocol.Member) bool { return id == m.Client }) {
-		return
-	}
-	hosted := make(map[uint32]bool, len(h.Clients))
-	for _, m := range h.Clients {
-		hosted[m.Client] = true
-	}
-	for _, client := range w.clients {
-		if h.Covers(client) && !hosted[client] && l.clientHosts.get(client) == w {
-			l.clientHosts.set(client, nil)
-			delete(l.joiningClients, client)
-			l.departedClients = append(l.departedClients, clientLastSeen{client, w.windowCountAtHeartbeat, slices.Contains(h.Exhausted, client)})
-		}
-	}
 }
 
 // countMissingClientsLocked returns how many more clients must join before the run can start.
@@ -236,9 +207,9 @@ func (l *leader[T]) countMissingClientsLocked(s *replica.State[T]) int {
 		return l.countMissingGroupMembers()
 	}
 	clients := &l.n.cfg.Run.Clients
-	missing := cmp.Or(clients.Minimum, clients.Count) - len(l.joiningClients)
+	missing := cmp.Or(clients.Minimum, clients.Count) - len(l.sessions.joiningClients)
 	for i := range uint32(s.Ledger.Clients()) {
-		if _, joins := l.joiningClients[i]; !joins && s.Ledger.Standing(i).Present {
+		if _, joins := l.sessions.joiningClients[i]; !joins && s.Ledger.Standing(i).Present {
 			missing--
 		}
 	}
@@ -271,9 +242,9 @@ func (l *leader[T]) registerAbsentClient(ctx context.Context, id uint32, now int
 // expireLeases removes from the run the clients of workers whose lease has expired, and the clients
 // that no worker has claimed.
 func (l *leader[T]) expireLeases(ctx context.Context) error {
-	l.leaseClock.tick()
+	l.sessions.leaseClock.tick()
 	var leave []clientLastSeen
-	l.withLockedState(func(s *replica.State[T]) { leave = l.removeExpiredSessionsLocked(s) })
+	l.withLockedState(func(s *replica.State[T]) { leave = l.sessions.removeExpiredSessionsLocked(s.Ledger, s.Finished) })
 	for _, g := range leave {
 		c := ledger.Command{Kind: ledger.Leave, Time: l.nextTimestamp(), Client: g.client}
 		if g.isExhausted {
@@ -287,49 +258,6 @@ func (l *leader[T]) expireLeases(ctx context.Context) error {
 	return nil
 }
 
-// removeExpiredSessionsLocked deletes the sessions whose lease has expired, and returns the clients
-// that must leave the run.
-func (l *leader[T]) removeExpiredSessionsLocked(s *replica.State[T]) []clientLastSeen {
-	n := l.n
-	gone := l.departedClients
-	l.departedClients = nil
-	for name, w := range l.workers {
-		if !l.isLeaseExpired(w) {
-			continue
-		}
-		if w.leftGracefully || s.Finished { // workers exit silently at the end, long before a large final snapshot is written
-			n.log.Info("worker left", zap.String("worker", name))
-		} else {
-			n.log.Warn("worker lost: no heartbeat for "+time.Duration(protocol.Lease).String(), zap.String("worker", name),
-				zap.Int("clients", len(w.clients)))
-		}
-		delete(l.workers, name)
-		for _, client := range w.clients {
-			if l.clientHosts.get(client) == w {
-				l.clientHosts.set(client, nil)
-				delete(l.joiningClients, client)
-				gone = append(gone, clientLastSeen{client: client, windowCount: w.windowCountAtHeartbeat})
-			}
-		}
-	}
-	if !l.reconnectGracePeriodOver && l.leaseClock.now >= protocol.Lease {
-		l.reconnectGracePeriodOver = true
-		for i := range uint32(s.Ledger.Clients()) {
-			if l.clientHosts.get(i) == nil {
-				gone = append(gone, clientLastSeen{client: i, windowCount: l.windowCountAtTermStart})
-			}
-		}
-	}
-	leave := gone[:0]
-	for _, g := range gone {
-		// planGroupPresenceLocked lets the group of an exhausted member leave.
-		if s.Ledger.Standing(g.client).Present && s.Ledger.Started() && !(g.isExhausted && l.groups != nil) {
-			leave = append(leave, g)
-		}
-	}
-	return leave
-}
-
 // registerClients proposes the registration of connected clients in id order, and starts the run
 // once enough have joined.
 func (l *leader[T]) registerClients(ctx context.Context) error {
@@ -340,7 +268,7 @@ func (l *leader[T]) registerClients(ctx context.Context) error {
 	if l.groups != nil {
 		return l.registerGroups(ctx)
 	}
-	if len(l.joiningClients) == 0 && l.startProposed { // an earlier leader may have registered all clients without starting the run
+	if len(l.sessions.joiningClients) == 0 && l.startProposed { // an earlier leader may have registered all clients without starting the run
 		return nil
 	}
 	n.mu.Lock()
@@ -351,7 +279,7 @@ func (l *leader[T]) registerClients(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	clear(l.joiningClients)
+	clear(l.sessions.joiningClients)
 	now := l.nextTimestamp()
 	for _, m := range ready {
 		if absent[m.Client] {
@@ -381,10 +309,10 @@ func (l *leader[T]) registerClients(ctx context.Context) error {
 func (l *leader[T]) isReadyToRegisterLocked(s *replica.State[T]) bool {
 	n := l.n
 	missing, problemAgreed := l.countMissingClientsLocked(s), s.Problem != nil
-	for _, w := range l.workers { // a mismatched worker that joined early is rejected at its next heartbeat
+	for _, w := range l.sessions.workers { // a mismatched worker that joined early is rejected at its next heartbeat
 		problemAgreed = problemAgreed && n.statusView.Load().matchesProblem(w.problemDigest)
 	}
-	l.missingClientCount.Store(int64(cmp.Or(min(missing, l.schemaAgreement.missingSummaries), missing)))
+	l.sessions.missingClientCount.Store(int64(cmp.Or(min(missing, l.sessions.schemaAgreement.missingSummaries), missing)))
 	return missing == 0 && n.nameIsUnique && problemAgreed
 }
 
@@ -397,7 +325,7 @@ func (l *leader[T]) planRegistrationLocked(s *replica.State[T]) (ready []protoco
 	}
 	absent = map[uint32]bool{}
 	for i := range uint32(n.cfg.Run.Clients.Count) {
-		m, joins := l.joiningClients[i]
+		m, joins := l.sessions.joiningClients[i]
 		switch present := s.Ledger.Standing(i).Present; {
 		case joins && !present:
 			ready = append(ready, m)
@@ -406,4 +334,88 @@ func (l *leader[T]) planRegistrationLocked(s *replica.State[T]) (ready []protoco
 		}
 	}
 	return ready, absent, true
+}
+
+// beginJoin proposes h's process as the owner of the worker name, and defers the reply until the
+// entry is applied.
+func (l *leader[T]) beginJoin(ctx context.Context, h *protocol.Hello, reply string) error {
+	n := l.n
+	if w := l.sessions.workers[h.Worker]; w == nil || w.process != h.Process {
+		n.log.Info("worker joined", zap.String("worker", h.Worker), zap.String("process", h.Process), zap.Int("clients", len(h.Clients)))
+		if own := build.Version(); h.Build != own && h.Build != "" {
+			n.log.Warn("worker runs a different weir build; this is expected during a rolling upgrade", zap.String("worker", h.Worker),
+				zap.String("its build", h.Build), zap.String("own build", own))
+		}
+		session := &workerSession{name: h.Worker, process: h.Process, lastHeartbeat: l.sessions.leaseClock.now}
+		l.sessions.replaceSession(w, session, h.Clients)
+		l.dropEarlyUpdatesOf(session)
+		if err := l.proposer.add(ctx, replica.Holder{Worker: h.Worker, Process: h.Process}); err != nil {
+			return err
+		}
+	}
+	l.sessions.pendingJoins = slices.DeleteFunc(l.sessions.pendingJoins, func(e pendingJoin) bool { return e.hello.Worker == h.Worker })
+	l.sessions.pendingJoins = append(l.sessions.pendingJoins, pendingJoin{h, reply})
+	return nil
+}
+
+// completePendingJoins retries the deferred heartbeats, and answers those whose process now owns
+// its name.
+func (l *leader[T]) completePendingJoins(ctx context.Context) error {
+	if len(l.sessions.pendingJoins) == 0 {
+		return nil
+	}
+	waiting := l.sessions.pendingJoins
+	l.sessions.pendingJoins = nil
+	for _, e := range waiting {
+		if err := l.handleHeartbeat(ctx, e.hello, e.replySubject); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// registerReturnedClients re-registers clients whose worker was briefly unresponsive, so that the
+// ledger discounts the windows they missed.
+func (l *leader[T]) registerReturnedClients(ctx context.Context) error {
+	returned := l.sessions.returnedClients
+	l.sessions.returnedClients = nil
+	for _, s := range returned {
+		c := ledger.Command{Kind: ledger.Register, Time: l.nextTimestamp(), Client: s.client, Seq: s.windowCount}
+		if err := l.proposeCommand(ctx, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkOverdueRounds checks the next batch of clients, round-robin, for overdue rounds.
+func (l *leader[T]) checkOverdueRounds() {
+	l.n.mu.Lock()
+	defer l.n.mu.Unlock()
+	s, now := l.processEventsLocked(), l.sessions.leaseClock.now
+	runTime, clients := l.toRunTimeLocked(time.Now()), s.Ledger.Clients()
+	for range min(maxClientStatusesPerLockHold, clients) {
+		l.sessions.lastCheckedClient = (l.sessions.lastCheckedClient + 1) % uint32(clients)
+		clientState := s.Ledger.Standing(l.sessions.lastCheckedClient)
+		host := l.sessions.clientHosts.get(l.sessions.lastCheckedClient)
+		hasArrived := l.proposedRoundByClient[l.sessions.lastCheckedClient] == clientState.Seq
+		if !clientState.Awaited || hasArrived || host == nil || s.Ledger.Stopped() != "" {
+			l.n.alarms.ClearHungAlarm(l.sessions.lastCheckedClient)
+			continue
+		}
+		age, last := time.Duration(0), time.Duration(0)
+		if runTime > 0 { // otherwise run time does not measure how long clients really take
+			age, last = time.Duration(max(0, runTime-clientState.Assigned)), time.Duration(clientState.Cycle)
+		}
+		l.n.alarms.RecordRoundStart(l.sessions.lastCheckedClient, clientState.Seq, now-age)
+		worker := host.name
+		if l.groups != nil {
+			worker = l.describeAwaitedMembers(l.sessions.lastCheckedClient)
+		}
+		l.n.alarms.CheckOpenRound(alarms.OpenRound{
+			Client: l.sessions.lastCheckedClient, Worker: worker, Last: last,
+			Works:   l.sessions.lastDownloadRoundByClient[l.sessions.lastCheckedClient] >= clientState.Seq,
+			Waiting: s.Ledger.Gathered(),
+		}, now)
+	}
 }
