@@ -33,7 +33,7 @@ func (l *leader[T]) recordRoundResult(c *ledger.Command) {
 	failed := roundFailureReason(c) != ""
 	l.failures.Note(c.Client, failed)
 	if failed && l.groups != nil {
-		l.stopIfAllGroupsFail(c)
+		l.groups.stopIfAllGroupsFail(c)
 		return
 	}
 	if !failed || l.failures.stopProposed || !l.failures.Hopeless(l.n.cfg.Run.Clients.Count) {

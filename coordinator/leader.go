@@ -32,6 +32,7 @@ type leader[T vec.Float] struct {
 
 	// The components, which have the files leader_*.go.
 	sessions *sessionTable
+	groups   *groupTable[T] // nil without secure aggregation
 
 	// Only the leader loop accesses these fields.
 	skippedHeartbeats        int // heartbeats skipped since the last one was sent
@@ -42,7 +43,6 @@ type leader[T vec.Float] struct {
 	preAggregator            preAggregator[T]
 	failures                 failureTracker
 	observer                 machineObserver
-	groups                   *groupTable[T]                    // nil without secure aggregation
 	clientsToNotify          map[uint32]bool                   // clients whose worker needs a notification
 	memoryEpoch              uint32                            // feedback epoch of the update memory; see notifyMemoryResetLocked
 	mustAnnounceStop         bool                              // the run has stopped, and a heartbeat must announce that
@@ -125,7 +125,6 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		assignmentLatencyNanos: map[uint32]int64{},
 		earlyUpdates:           map[clientRound]*update{},
 		failures:               failureTracker{excludedProcesses: map[uint32]string{}},
-		groups:                 n.newGroupTable(),
 		clientsToNotify:        map[uint32]bool{},
 		clockOffsets:           map[workerProcessKey]*clockOffset{},
 		updates:                make(chan *update, 64),
@@ -136,6 +135,12 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		bufferQuota:            newBufferQuota(n.modelBytes()),
 	}
 	l.sessions = newSessionTable(&n.cfg, n.log)
+	if n.cfg.Run.Aggregate.Secure {
+		l.groups = &groupTable[T]{
+			cfg: &n.cfg, log: n.log, alarms: n.alarms, rateLimiter: n.rateLimiter, sessions: l.sessions, failures: &l.failures,
+			clientsToNotify: l.clientsToNotify, members: map[uint32]*groupMember{}, heldBases: map[uint32]*ledger.Version[T]{},
+		}
+	}
 	return l
 }
 
@@ -209,7 +214,9 @@ func (l *leader[T]) close() {
 	l.n.mu.Lock()
 	defer l.n.mu.Unlock()
 	l.n.leader.Store(nil)
-	l.releaseGroupBasesLocked()
+	if l.groups != nil {
+		l.groups.releaseBasesLocked(l.n.state)
+	}
 	l.n.alarms.ResetLeaderState()
 	l.n.evalQueue.resetLocked(l.n.state.Model)
 }

@@ -241,7 +241,7 @@ func (t *sessionTable) removeExpiredSessionsLocked(run *ledger.Ledger, isFinishe
 	}
 	leave := gone[:0]
 	for _, g := range gone {
-		// planGroupPresenceLocked lets the group of an exhausted member leave.
+		// planPresenceLocked lets the group of an exhausted member leave.
 		if run.Standing(g.client).Present && run.Started() && !(g.isExhausted && t.cfg.Run.Aggregate.Secure) {
 			leave = append(leave, g)
 		}

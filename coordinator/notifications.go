@@ -15,7 +15,7 @@ func (l *leader[T]) notifyWorkers() {
 	l.withLockedState(func(s *replica.State[T]) {
 		for client := range l.clientsToNotify {
 			if l.groups != nil {
-				l.appendGroupNotesLocked(s, client, notes)
+				l.groups.appendNotesLocked(s, client, notes)
 			} else if host := l.sessions.clientHosts.get(client); host != nil {
 				notes[host] = append(notes[host], s.Note(client))
 			}

@@ -183,7 +183,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 		s.Clients = append(s.Clients, state.Note(m.Client))
 	}
 	if l.recordExhaustedClientsLocked(state, w, h); l.groups != nil {
-		s.Clients = l.renewGroupMemberLocked(state, w, h)
+		s.Clients = l.groups.renewMemberLocked(state, w, h)
 	}
 	if returned && !h.Leaving {
 		for _, client := range w.clients {
@@ -204,7 +204,7 @@ func (l *leader[T]) countMissingClientsLocked(s *replica.State[T]) int {
 		return 0
 	}
 	if l.groups != nil {
-		return l.countMissingGroupMembers()
+		return l.groups.countMissingMembers()
 	}
 	clients := &l.n.cfg.Run.Clients
 	missing := cmp.Or(clients.Minimum, clients.Count) - len(l.sessions.joiningClients)
@@ -410,7 +410,7 @@ func (l *leader[T]) checkOverdueRounds() {
 		l.n.alarms.RecordRoundStart(l.sessions.lastCheckedClient, clientState.Seq, now-age)
 		worker := host.name
 		if l.groups != nil {
-			worker = l.describeAwaitedMembers(l.sessions.lastCheckedClient)
+			worker = l.groups.describeAwaitedMembers(l.sessions.lastCheckedClient)
 		}
 		l.n.alarms.CheckOpenRound(alarms.OpenRound{
 			Client: l.sessions.lastCheckedClient, Worker: worker, Last: last,

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/coordinator/alarms"
 	"weir/internal/roster"
 	"weir/internal/words"
 	"weir/ledger"
@@ -23,11 +24,19 @@ import (
 // every member is notified of that client's rounds and outcomes.
 //
 // The members state their groups in every heartbeat, so each leader finds the same groups, and checks
-// them against those with which the log began. grouprounds.go handles a group's rounds.
+// them against those with which the log began. leader_grouprounds.go handles a group's rounds.
 
 // groupTable holds the groups of a run. It is nil without secure aggregation. Only the leader loop
 // uses it, except for heldBases.
 type groupTable[T vec.Float] struct {
+	cfg             *Config
+	log             *zap.Logger
+	alarms          *alarms.Board
+	rateLimiter     *rateLimiter
+	sessions        *sessionTable
+	failures        *failureTracker
+	clientsToNotify map[uint32]bool // leader.clientsToNotify
+
 	members  map[uint32]*groupMember
 	byClient map[uint32]*group[T] // the complete groups, by the client ID of each member
 	groups   []*group[T]          // the same groups, ordered by client
@@ -56,43 +65,36 @@ type group[T vec.Float] struct {
 	missingCount int // disconnected members at the last check
 }
 
-func (n *node[T]) newGroupTable() *groupTable[T] {
-	if !n.cfg.Run.Aggregate.Secure {
-		return nil
-	}
-	return &groupTable[T]{members: map[uint32]*groupMember{}, heldBases: map[uint32]*ledger.Version[T]{}}
-}
-
-// renewGroupMemberLocked records the group and the offer in a heartbeat, and returns the
+// renewMemberLocked records the group and the offer in a heartbeat, and returns the
 // notification for the worker's client. There is none until this leader knows the whole group.
-func (l *leader[T]) renewGroupMemberLocked(s *replica.State[T], w *workerSession, h *protocol.Hello) []protocol.Note {
-	t, id := l.groups, h.Group.Client
+func (t *groupTable[T]) renewMemberLocked(s *replica.State[T], w *workerSession, h *protocol.Hello) []protocol.Note {
+	id := h.Group.Client
 	m := groupMember{worker: h.Worker, pinned: strings.Join(h.Group.Members, " "), size: len(h.Group.Members), index: h.Group.Index}
 	old := t.members[id]
 	if m.isExhausted = len(h.Exhausted) > 0; len(h.Clients) > 0 {
 		m.samples = h.Clients[0].Samples
 	}
 	if t.members[id] = &m; old == nil || old.pinned != m.pinned || old.index != m.index {
-		l.findGroupsLocked(s)
+		t.findGroupsLocked(s)
 	}
 	g := t.byClient[id]
-	if h.HasOffer() && (g == nil || !l.addOfferLocked(s, g, m.index, h.Group.Offer)) {
-		l.n.rateLimiter.chargeSender(h.Worker, heartbeatTokenCost)
+	if h.HasOffer() && (g == nil || !t.addOfferLocked(s, g, m.index, h.Group.Offer)) {
+		t.rateLimiter.chargeSender(h.Worker, heartbeatTokenCost)
 	}
 	if g == nil {
 		return nil
 	}
 	if len(h.Exhausted) > 0 && !slices.Contains(w.exhaustedClients, g.client) { // a group cannot continue without a member
 		w.exhaustedClients = append(w.exhaustedClients, g.client)
-		l.failures.hasExhaustedClients = true
+		t.failures.hasExhaustedClients = true
 	}
-	return []protocol.Note{l.newGroupNoteLocked(s, g, m.index)}
+	return []protocol.Note{t.newNoteLocked(s, g, m.index)}
 }
 
 // findGroupsLocked rebuilds the complete groups after a member's statement has changed. It fails the
 // run once all members have spoken and their groups are not those that the config describes.
-func (l *leader[T]) findGroupsLocked(s *replica.State[T]) {
-	t, run := l.groups, &l.n.cfg.Run
+func (t *groupTable[T]) findGroupsLocked(s *replica.State[T]) {
+	run := &t.cfg.Run
 	clientsByPin := map[string][]uint32{}
 	ids := slices.Sorted(maps.Keys(t.members))
 	for _, id := range ids {
@@ -127,15 +129,15 @@ func (l *leader[T]) findGroupsLocked(s *replica.State[T]) {
 	}
 	for _, g := range before {
 		if t.byClient[g.client] != g {
-			l.closeGroupRoundLocked(s, g)
+			t.closeRoundLocked(s, g)
 		}
 	}
 	if n := len(t.groups); fault == "" && n != run.Aggregate.Groups {
 		fault = fmt.Sprintf("aggregate.groups is %d, but the sites form %s: set aggregate.groups=%d",
 			run.Aggregate.Groups, words.Count(n, "group"), n)
 	}
-	if fault != "" && len(t.members) == run.Clients.Count && !l.failures.stopProposed {
-		l.failures.stopReason = replica.Failure(fault)
+	if fault != "" && len(t.members) == run.Clients.Count && !t.failures.stopProposed {
+		t.failures.stopReason = replica.Failure(fault)
 	}
 }
 
@@ -160,15 +162,15 @@ func (t *groupTable[T]) listWorkers(clients []uint32) string {
 }
 
 // findDisconnectedMembers returns the members of g that no worker hosts.
-func (l *leader[T]) findDisconnectedMembers(g *group[T]) []uint32 {
-	return slices.DeleteFunc(slices.Clone(g.members), func(id uint32) bool { return l.sessions.clientHosts.get(id) != nil })
+func (t *groupTable[T]) findDisconnectedMembers(g *group[T]) []uint32 {
+	return slices.DeleteFunc(slices.Clone(g.members), func(id uint32) bool { return t.sessions.clientHosts.get(id) != nil })
 }
 
-// countMissingGroupMembers is countMissingClientsLocked with secure aggregation.
-func (l *leader[T]) countMissingGroupMembers() int {
-	missing := l.n.cfg.Run.Clients.Count
-	for id := range l.groups.members {
-		if l.sessions.clientHosts.get(id) != nil {
+// countMissingMembers is countMissingClientsLocked with secure aggregation.
+func (t *groupTable[T]) countMissingMembers() int {
+	missing := t.cfg.Run.Clients.Count
+	for id := range t.members {
+		if t.sessions.clientHosts.get(id) != nil {
 			missing--
 		}
 	}
@@ -186,9 +188,10 @@ func (l *leader[T]) registerGroups(ctx context.Context) error {
 		switch {
 		case s.Ledger.Stopped() != "" || l.failures.stopReason != "":
 		case s.Ledger.Started():
-			commands = l.planGroupPresenceLocked(s)
-		default:
-			commands = l.planGroupStartLocked(s)
+			commands = l.groups.planPresenceLocked(s)
+		case l.isReadyToRegisterLocked(s):
+			commands = l.groups.planStartLocked()
+			l.startProposed = l.startProposed || len(commands) > 0
 		}
 	})
 	if len(commands) == 0 {
@@ -204,16 +207,16 @@ func (l *leader[T]) registerGroups(ctx context.Context) error {
 	return nil
 }
 
-// planGroupStartLocked returns the commands that start the run, or none while it must wait.
-func (l *leader[T]) planGroupStartLocked(s *replica.State[T]) (commands []ledger.Command) {
-	t, count := l.groups, l.n.cfg.Run.Clients.Count
-	if !l.isReadyToRegisterLocked(s) || len(t.byClient) != count {
+// planStartLocked returns the commands that start the run, or none while a group is incomplete.
+func (t *groupTable[T]) planStartLocked() (commands []ledger.Command) {
+	count := t.cfg.Run.Clients.Count
+	if len(t.byClient) != count {
 		return nil
 	}
 	for id := range uint32(count) {
 		if g := t.byClient[id]; g.client == id {
 			commands = append(commands, t.newRegistration(g))
-			l.n.log.Info("a group's updates are masked; only their sum is visible", zap.String("sites", t.listWorkers(g.members)),
+			t.log.Info("a group's updates are masked; only their sum is visible", zap.String("sites", t.listWorkers(g.members)),
 				zap.Uint32("as client", id))
 			continue
 		}
@@ -222,8 +225,7 @@ func (l *leader[T]) planGroupStartLocked(s *replica.State[T]) (commands []ledger
 			ledger.Command{Kind: ledger.Leave, Client: id},
 			replica.NewMemberRetirement(id, replica.GroupMember{Group: t.byClient[id].client, Samples: t.members[id].samples}))
 	}
-	l.startProposed = true
-	l.n.log.Info("starting", zap.Int("clients", count), zap.Int("groups", len(t.groups)))
+	t.log.Info("starting", zap.Int("clients", count), zap.Int("groups", len(t.groups)))
 	return append(commands, ledger.Command{Kind: ledger.Start})
 }
 
@@ -235,37 +237,36 @@ func (t *groupTable[T]) newRegistration(g *group[T]) ledger.Command {
 	return c
 }
 
-// planGroupPresenceLocked returns the commands by which groups leave and return. Leaving voids a
+// planPresenceLocked returns the commands by which groups leave and return. Leaving voids a
 // group's round, so a complete group whose round cannot finish leaves too, and returns next time.
-func (l *leader[T]) planGroupPresenceLocked(s *replica.State[T]) (commands []ledger.Command) {
-	t := l.groups
-	l.sessions.missingClientCount.Store(0)
+func (t *groupTable[T]) planPresenceLocked(s *replica.State[T]) (commands []ledger.Command) {
+	t.sessions.missingClientCount.Store(0)
 	for id := range uint32(s.Ledger.Clients()) {
-		if g := t.byClient[id]; l.sessions.reconnectGracePeriodOver && s.Ledger.Standing(id).Present && (g == nil || g.client != id) {
+		if g := t.byClient[id]; t.sessions.reconnectGracePeriodOver && s.Ledger.Standing(id).Present && (g == nil || g.client != id) {
 			commands = append(commands, ledger.Command{Kind: ledger.Leave, Client: id}) // a member has not reached this leader
 		}
 	}
 	for _, g := range t.groups {
-		standing, missing := s.Ledger.Standing(g.client), l.findDisconnectedMembers(g)
-		l.syncGroupRoundLocked(s, g)
+		standing, missing := s.Ledger.Standing(g.client), t.findDisconnectedMembers(g)
+		t.syncRoundLocked(s, g)
 		if slices.ContainsFunc(g.members, t.isExhausted) {
-			if c, isDue := t.planDeparture(g, missing, l.n.cfg.Run.Privacy.Enabled()); isDue && standing.Present {
+			if c, isDue := t.planDeparture(g, missing, t.cfg.Run.Privacy.Enabled()); isDue && standing.Present {
 				commands = append(commands, c)
 			}
 			continue
 		}
 		if len(missing) > g.missingCount {
-			l.n.log.Warn("a group waits for all its members", zap.String("group", t.listWorkers(g.members)),
+			t.log.Warn("a group waits for all its members", zap.String("group", t.listWorkers(g.members)),
 				zap.String("missing", t.listWorkers(missing)))
 		}
 		switch g.missingCount = len(missing); {
 		case standing.Present && len(missing) > 0:
 			commands = append(commands, ledger.Command{Kind: ledger.Leave, Client: g.client})
 		case standing.Present && g.voidReason != "":
-			l.n.log.Warn("a group's round is void; its members train again", zap.String("group", t.listWorkers(g.members)),
+			t.log.Warn("a group's round is void; its members train again", zap.String("group", t.listWorkers(g.members)),
 				zap.Uint64("round", standing.Seq), zap.String("why", g.voidReason))
 			commands = append(commands, ledger.Command{Kind: ledger.Leave, Client: g.client})
-		case !standing.Present && len(missing) == 0 && l.readmitGroup(g):
+		case !standing.Present && len(missing) == 0 && t.readmitGroup(g):
 			commands = append(commands, t.newRegistration(g))
 		}
 	}
@@ -301,28 +302,28 @@ func (t *groupTable[T]) planDeparture(g *group[T], missing []uint32, isPrivate b
 
 // readmitGroup reports whether a complete group may return. One that was excluded for oversized
 // updates needs a restart of the worker that hosts its client.
-func (l *leader[T]) readmitGroup(g *group[T]) bool {
-	admitted, forgiven := l.failures.tryReadmit(g.client, l.sessions.clientHosts.get(g.client).process)
+func (t *groupTable[T]) readmitGroup(g *group[T]) bool {
+	admitted, forgiven := t.failures.tryReadmit(g.client, t.sessions.clientHosts.get(g.client).process)
 	if forgiven {
-		l.n.alarms.SetOversizedAlarm(g.client, "", 0, false)
+		t.alarms.SetOversizedAlarm(g.client, "", 0, false)
 	}
 	return admitted
 }
 
 // stopIfAllGroupsFail schedules a stop once the rounds of every group keep failing. c is the
 // admission of the newest failed round.
-func (l *leader[T]) stopIfAllGroupsFail(c *ledger.Command) {
+func (t *groupTable[T]) stopIfAllGroupsFail(c *ledger.Command) {
 	failing := 0
-	for id := range l.failures.Row {
-		if l.failures.Aside(id) {
+	for id := range t.failures.Row {
+		if t.failures.Aside(id) {
 			failing++
 		}
 	}
-	if failing < l.n.cfg.Run.Aggregate.Groups || l.failures.stopProposed {
+	if failing < t.cfg.Run.Aggregate.Groups || t.failures.stopProposed {
 		return
 	}
-	l.failures.stopReason = "diverged"
+	t.failures.stopReason = "diverged"
 	if c.Why != "" {
-		l.failures.stopReason = replica.Failure(fmt.Sprintf("every group fails; round %d: %s", c.Seq, c.Why))
+		t.failures.stopReason = replica.Failure(fmt.Sprintf("every group fails; round %d: %s", c.Seq, c.Why))
 	}
 }

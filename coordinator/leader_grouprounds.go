@@ -46,16 +46,16 @@ func (r *groupRound[T]) countOffers() (n int) {
 
 func (r *groupRound[T]) hasAllOffers() bool { return r.countOffers() == len(r.offers) }
 
-// syncGroupRoundLocked makes g.round the round that the ledger awaits, and returns it; or nil. The
+// syncRoundLocked makes g.round the round that the ledger awaits, and returns it; or nil. The
 // base of a new round is the newest version, which the leader holds for the members.
-func (l *leader[T]) syncGroupRoundLocked(s *replica.State[T], g *group[T]) *groupRound[T] {
+func (t *groupTable[T]) syncRoundLocked(s *replica.State[T], g *group[T]) *groupRound[T] {
 	standing := s.Ledger.Standing(g.client)
 	if g.round != nil && (!standing.Awaited || g.round.seq != standing.Seq) {
-		l.closeGroupRoundLocked(s, g)
+		t.closeRoundLocked(s, g)
 	}
 	if g.round == nil && standing.Awaited {
 		base, n := s.Model.Hold(s.Model.Newest()), len(g.members)
-		l.groups.heldBases[g.client] = base
+		t.heldBases[g.client] = base
 		g.round = &groupRound[T]{
 			seq: standing.Seq, base: base.Number, baseTail: slices.Clone(s.Model.Codec().Statistics(base.X)),
 			offers: make([]mask.Offer, n), frameCount: make([]uint32, n), reports: make([]protocol.Report, n),
@@ -64,20 +64,18 @@ func (l *leader[T]) syncGroupRoundLocked(s *replica.State[T], g *group[T]) *grou
 	return g.round
 }
 
-func (l *leader[T]) closeGroupRoundLocked(s *replica.State[T], g *group[T]) {
-	if base := l.groups.heldBases[g.client]; base != nil {
+func (t *groupTable[T]) closeRoundLocked(s *replica.State[T], g *group[T]) {
+	if base := t.heldBases[g.client]; base != nil {
 		s.Model.Release(base)
-		delete(l.groups.heldBases, g.client)
+		delete(t.heldBases, g.client)
 	}
 	g.round, g.voidReason = nil, ""
 }
 
-// releaseGroupBasesLocked releases the held versions at the end of the term.
-func (l *leader[T]) releaseGroupBasesLocked() {
-	if l.groups != nil {
-		for _, g := range l.groups.groups {
-			l.closeGroupRoundLocked(l.n.state, g)
-		}
+// releaseBasesLocked releases the held versions at the end of the term.
+func (t *groupTable[T]) releaseBasesLocked(s *replica.State[T]) {
+	for _, g := range t.groups {
+		t.closeRoundLocked(s, g)
 	}
 }
 
@@ -93,11 +91,11 @@ func (n *node[T]) findGroupBaseLocked(number uint64) *ledger.Version[T] {
 	return nil
 }
 
-// newGroupNoteLocked returns the notification for the member of g with the given index.
-func (l *leader[T]) newGroupNoteLocked(s *replica.State[T], g *group[T], index int) protocol.Note {
+// newNoteLocked returns the notification for the member of g with the given index.
+func (t *groupTable[T]) newNoteLocked(s *replica.State[T], g *group[T], index int) protocol.Note {
 	note := s.Note(g.client)
 	note.Client = g.members[index]
-	r := l.syncGroupRoundLocked(s, g)
+	r := t.syncRoundLocked(s, g)
 	if r == nil {
 		return note
 	}
@@ -108,15 +106,15 @@ func (l *leader[T]) newGroupNoteLocked(s *replica.State[T], g *group[T], index i
 	return note
 }
 
-// appendGroupNotesLocked adds a notification for each member of the group that client stands for.
-func (l *leader[T]) appendGroupNotesLocked(s *replica.State[T], client uint32, notes map[*workerSession][]protocol.Note) {
-	g := l.groups.byClient[client]
+// appendNotesLocked adds a notification for each member of the group that client stands for.
+func (t *groupTable[T]) appendNotesLocked(s *replica.State[T], client uint32, notes map[*workerSession][]protocol.Note) {
+	g := t.byClient[client]
 	if g == nil {
 		return
 	}
 	for i, id := range g.members {
-		if host := l.sessions.clientHosts.get(id); host != nil {
-			notes[host] = append(notes[host], l.newGroupNoteLocked(s, g, i))
+		if host := t.sessions.clientHosts.get(id); host != nil {
+			notes[host] = append(notes[host], t.newNoteLocked(s, g, i))
 		}
 	}
 }
@@ -128,8 +126,8 @@ const (
 )
 
 // addOfferLocked adds a member's offer to its group's round, and reports whether the offer is new.
-func (l *leader[T]) addOfferLocked(s *replica.State[T], g *group[T], index int, o *protocol.RoundOffer) bool {
-	r := l.syncGroupRoundLocked(s, g)
+func (t *groupTable[T]) addOfferLocked(s *replica.State[T], g *group[T], index int, o *protocol.RoundOffer) bool {
+	r := t.syncRoundLocked(s, g)
 	switch {
 	case r == nil || r.seq != o.Seq || g.voidReason != "" || bytes.Equal(r.offers[index].Key, o.Offer.Key):
 		return false
@@ -140,7 +138,7 @@ func (l *leader[T]) addOfferLocked(s *replica.State[T], g *group[T], index int, 
 	default:
 		isFirst := r.offers[index].Key == nil
 		if r.offers[index] = o.Offer; r.hasAllOffers() {
-			l.clientsToNotify[g.client] = true
+			t.clientsToNotify[g.client] = true
 		}
 		return isFirst
 	}
@@ -148,8 +146,8 @@ func (l *leader[T]) addOfferLocked(s *replica.State[T], g *group[T], index int, 
 }
 
 // describeAwaitedMembers names the members for which the round of a group's client waits.
-func (l *leader[T]) describeAwaitedMembers(client uint32) string {
-	g := l.groups.byClient[client]
+func (t *groupTable[T]) describeAwaitedMembers(client uint32) string {
+	g := t.byClient[client]
 	if g == nil || g.round == nil {
 		return "a member of its group"
 	}
@@ -160,7 +158,7 @@ func (l *leader[T]) describeAwaitedMembers(client uint32) string {
 			awaited = append(awaited, g.members[i])
 		}
 	}
-	return l.groups.listWorkers(awaited)
+	return t.listWorkers(awaited)
 }
 
 // maskedMessage is a verified message of a member's update.
@@ -215,7 +213,7 @@ func (l *leader[T]) handleMaskedMessage(ctx context.Context, m *maskedMessage) e
 	}
 	var r *groupRound[T]
 	var codec *compress.Codec[T]
-	l.withLockedState(func(s *replica.State[T]) { r, codec = l.syncGroupRoundLocked(s, g), s.Model.Codec() })
+	l.withLockedState(func(s *replica.State[T]) { r, codec = l.groups.syncRoundLocked(s, g), s.Model.Codec() })
 	index, seq, isVoid := slices.Index(g.members, m.client), f.Seq, m.report != nil && m.report.Void > 0
 	if isVoid {
 		seq = m.report.Void
@@ -266,16 +264,16 @@ func (r *groupRound[T]) addFrame(index int, m *maskedMessage, dim int) {
 func (l *leader[T]) notifyGroupMember(g *group[T], index int, host *workerSession, seq uint64, frames uint32) {
 	var notes protocol.Notes
 	l.withLockedState(func(s *replica.State[T]) {
-		notes = protocol.Notes{Newest: l.n.signedVersionLocked(), Clients: []protocol.Note{l.newGroupNoteLocked(s, g, index)}}
+		notes = protocol.Notes{Newest: l.n.signedVersionLocked(), Clients: []protocol.Note{l.groups.newNoteLocked(s, g, index)}}
 	})
 	notes.Clients[0].AckSeq, notes.Clients[0].Received = seq, frames
 	l.sendNotifications(host, notes)
 }
 
-// newGroupUpdate returns the update of a group's round, without frames.
-func (l *leader[T]) newGroupUpdate(g *group[T]) *update {
-	u := &update{client: g.client, worker: l.groups.members[g.client].worker, seq: g.round.seq, baseVersion: g.round.base}
-	if host := l.sessions.clientHosts.get(g.client); host != nil {
+// newUpdate returns the update of a group's round, without frames.
+func (t *groupTable[T]) newUpdate(g *group[T]) *update {
+	u := &update{client: g.client, worker: t.members[g.client].worker, seq: g.round.seq, baseVersion: g.round.base}
+	if host := t.sessions.clientHosts.get(g.client); host != nil {
 		u.process = host.process
 	}
 	return u
@@ -287,7 +285,7 @@ func (l *leader[T]) failGroupRound(ctx context.Context, g *group[T], m *maskedMe
 	if l.proposedRoundByClient[g.client] == g.round.seq { // several members have failed
 		return nil
 	}
-	u := l.newGroupUpdate(g)
+	u := l.groups.newUpdate(g)
 	if u.rejectionReason = ledger.NotFinite; m.report.Failure != "" {
 		u.trainerError = problem.Brief(m.host.name + ": " + m.report.Failure)
 	}
@@ -296,7 +294,7 @@ func (l *leader[T]) failGroupRound(ctx context.Context, g *group[T], m *maskedMe
 
 // proposeGroupSum decodes the complete sum of a group's round, and proposes it.
 func (l *leader[T]) proposeGroupSum(ctx context.Context, g *group[T], codec *compress.Codec[T]) error {
-	r, u, encoder := g.round, l.newGroupUpdate(g), codec.NewEncoder()
+	r, u, encoder := g.round, l.groups.newUpdate(g), codec.NewEncoder()
 	mean := mask.DecodeMean[T](r.sum)
 	r.sum = nil
 	var sizedLater, statisticsAsValues bool
