@@ -56,7 +56,7 @@
 // run time follows the configured durations and a cluster makes the same decisions as the simulator
 // (order.go). Package agreement knows the exceptions.
 //
-// The run record also stores each machine's wall-clock offset (clockoffsets.go), to correlate the
+// The run record also stores each machine's wall-clock offset (leader_observer.go), to correlate the
 // run with other programs' logs. A heartbeat and its reply bound the offset to an interval, without
 // NTP's assumption of symmetric delays.
 //

@@ -46,11 +46,11 @@ func (l *leader[T]) processEventsLocked() *replica.State[T] {
 		l.pendingEntries = append(l.pendingEntries, d)
 	}
 	for _, a := range l.pendingEvents.clockSamples {
-		l.addClockSampleLocked(workerProcessKey{name: a.Node},
+		l.observer.addClockSampleLocked(workerProcessKey{name: a.Node},
 			protocol.Exchange{Time: l.toRunTimeLocked(a.Heard), Sent: a.Clock, Heard: a.Clock + int64(a.Took)})
 	}
 	l.pendingEvents = pendingEvents{}
-	l.observeMachinesLocked(false)
+	l.observer.observeMachinesLocked(false)
 	return l.n.state
 }
 
@@ -109,7 +109,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	l.preAggregator.batchSizes.recordDecision(d, e.Kind == replica.AdmissionEntry)
 	if d.Stopped != "" {
 		l.mustAnnounceStop = true
-		l.observeMachinesLocked(true)
+		l.observer.observeMachinesLocked(true)
 		l.n.log.Info("stopped", zap.String("why", d.Stopped), zap.Uint64("version", l.n.state.Ledger.Version()))
 	}
 	if e.Kind == replica.AdmissionEntry {
@@ -142,7 +142,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	}
 	for _, a := range d.Assign {
 		l.clientsToNotify[a.Client] = true
-		l.observeHostLocked(a.Client)
+		l.observer.observeHostLocked(a.Client)
 		l.n.alarms.RecordRoundStart(a.Client, a.Seq, l.sessions.leaseClock.read())
 		l.assignmentLatencyNanos[a.Client] = latency
 		l.n.alarms.RecordSelection(a.Client, l.n.state.Ledger)

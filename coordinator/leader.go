@@ -33,6 +33,7 @@ type leader[T vec.Float] struct {
 	// The components, which have the files leader_*.go.
 	sessions *sessionTable
 	groups   *groupTable[T] // nil without secure aggregation
+	observer *machineObserver[T]
 
 	// Only the leader loop accesses these fields.
 	skippedHeartbeats        int // heartbeats skipped since the last one was sent
@@ -42,18 +43,16 @@ type leader[T vec.Float] struct {
 	earlyUpdates             map[clientRound]*update // complete updates that arrived before their assignment or out of order
 	preAggregator            preAggregator[T]
 	failures                 failureTracker
-	observer                 machineObserver
-	clientsToNotify          map[uint32]bool                   // clients whose worker needs a notification
-	memoryEpoch              uint32                            // feedback epoch of the update memory; see notifyMemoryResetLocked
-	mustAnnounceStop         bool                              // the run has stopped, and a heartbeat must announce that
-	pendingEntries           []replica.Entry                   // digests and clock offsets waiting to be proposed
-	clockOffsets             map[workerProcessKey]*clockOffset // clock offsets of workers and nodes
-	lastTimestamp            int64                             // newest timestamp issued, in nanoseconds of run time
-	lastUpdateTimestamp      int64                             // timestamp of the newest update
-	runStartTime             time.Time                         // local time at which the run time was 0; zero before the run starts
-	lastTickedWindowDeadline int64                             // window deadline for which the newest tick was proposed
-	startProposed            bool                              // the Start command has been proposed
-	finishProposed           bool                              // the Finish entry has been proposed
+	clientsToNotify          map[uint32]bool // clients whose worker needs a notification
+	memoryEpoch              uint32          // feedback epoch of the update memory; see notifyMemoryResetLocked
+	mustAnnounceStop         bool            // the run has stopped, and a heartbeat must announce that
+	pendingEntries           []replica.Entry // digests and clock offsets waiting to be proposed
+	lastTimestamp            int64           // newest timestamp issued, in nanoseconds of run time
+	lastUpdateTimestamp      int64           // timestamp of the newest update
+	runStartTime             time.Time       // local time at which the run time was 0; zero before the run starts
+	lastTickedWindowDeadline int64           // window deadline for which the newest tick was proposed
+	startProposed            bool            // the Start command has been proposed
+	finishProposed           bool            // the Finish entry has been proposed
 
 	// Other goroutines send input to the leader loop through these fields.
 	pendingEvents  pendingEvents // guarded by node.mu
@@ -126,7 +125,6 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		earlyUpdates:           map[clientRound]*update{},
 		failures:               failureTracker{excludedProcesses: map[uint32]string{}},
 		clientsToNotify:        map[uint32]bool{},
-		clockOffsets:           map[workerProcessKey]*clockOffset{},
 		updates:                make(chan *update, 64),
 		eventLoopCalls:         make(chan func(), 64),
 		wake:                   make(chan struct{}, 1),
@@ -140,6 +138,11 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 			cfg: &n.cfg, log: n.log, alarms: n.alarms, rateLimiter: n.rateLimiter, sessions: l.sessions, failures: &l.failures,
 			clientsToNotify: l.clientsToNotify, members: map[uint32]*groupMember{}, heldBases: map[uint32]*ledger.Version[T]{},
 		}
+	}
+	l.observer = &machineObserver[T]{
+		cfg: &n.cfg, log: n.log, alarms: n.alarms, monitor: n.monitor, sessions: l.sessions, stateLocked: n.stateLocked,
+		toRunTimeLocked: l.toRunTimeLocked, queueEntry: func(e replica.Entry) { l.pendingEntries = append(l.pendingEntries, e) },
+		clockOffsets: map[workerProcessKey]*clockOffset{},
 	}
 	return l
 }
@@ -160,7 +163,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 		wg.Go(func() { l.runAggregationProgram(ctx) })
 	}
 	wg.Go(func() { n.quorum.RunLeaderTasks(ctx) })
-	wg.Go(func() { l.pollNodeLoads(ctx) })
+	wg.Go(func() { l.observer.pollNodeLoads(ctx, l.runOnLoop) })
 	n.mu.Lock()
 	n.leader.Store(l)
 	s := n.state
@@ -376,7 +379,7 @@ func (l *leader[T]) proposeFinishIfDone(ctx context.Context) error {
 		return nil
 	}
 	l.finishProposed = true
-	l.queueFinalClockOffsets()
+	l.observer.finish()
 	if err := l.proposePendingEntries(ctx); err != nil {
 		return err
 	}
@@ -408,4 +411,24 @@ func (l *leader[T]) runOnLoop(ctx context.Context, do func()) {
 	case l.eventLoopCalls <- do:
 	case <-ctx.Done():
 	}
+}
+
+// toRunTimeLocked converts the local time t to run time. It returns 0 if run time does not
+// currently follow this leader's clock.
+func (l *leader[T]) toRunTimeLocked(t time.Time) int64 {
+	if l.runStartTime.IsZero() || l.n.cfg.hasFixedDurations() || l.n.state.Ledger.Stopped() != "" {
+		return 0
+	}
+	return max(0, int64(t.Sub(l.runStartTime)))
+}
+
+// sampleOwnClock records a sample of this node's wall clock.
+func (l *leader[T]) sampleOwnClock() {
+	now := time.Now()
+	wallNanos := l.n.cfg.wallClock(now).UnixNano()
+	l.n.mu.Lock()
+	defer l.n.mu.Unlock()
+	l.processEventsLocked()
+	sample := protocol.Exchange{Time: l.toRunTimeLocked(now), Sent: wallNanos, Heard: wallNanos}
+	l.observer.addClockSampleLocked(workerProcessKey{name: l.n.cfg.Node}, sample)
 }

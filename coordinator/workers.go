@@ -156,7 +156,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	w.isV3Worker.Store(!semantics.Has(h.Rules, semantics.LimitedReuse) && semantics.Has(state.Ledger.Rules(), semantics.LimitedReuse))
 	s.Rival, w.unreportedRejectedProcess = w.unreportedRejectedProcess, ""
 	if h.Clock.Time == w.lastReplyTime { // otherwise the reply was lost or came from another leader
-		l.addClockSampleLocked(workerProcessKey{w.name, w.process}, h.Clock)
+		l.observer.addClockSampleLocked(workerProcessKey{w.name, w.process}, h.Clock)
 	}
 	s.Time = l.toRunTimeLocked(time.Now())
 	w.lastReplyTime = s.Time
