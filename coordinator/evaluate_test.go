@@ -19,7 +19,7 @@ func TestLostTermLeavesVersionsAlone(t *testing.T) {
 	end()
 	applyUpdates(t, l.n)
 	<-l.n.evalQueue.versionQueued // the term ends before the version is evaluated
-	l.runEvaluationLoop(over)
+	l.evaluator.runLoop(over)
 	for i := range 10 {
 		if i == 5 {
 			l.close()

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"sync"
 	"time"
@@ -31,13 +32,14 @@ type leader[T vec.Float] struct {
 	subjects transport.Subjects
 
 	// The components, which have the files leader_*.go.
-	sessions *sessionTable
-	groups   *groupTable[T] // nil without secure aggregation
-	observer *machineObserver[T]
+	sessions  *sessionTable
+	groups    *groupTable[T] // nil without secure aggregation
+	observer  *machineObserver[T]
+	tasks     *taskScheduler[T]
+	evaluator *evaluator[T]
 
 	// Only the leader loop accesses these fields.
-	skippedHeartbeats        int // heartbeats skipped since the last one was sent
-	tasks                    taskState[T]
+	skippedHeartbeats        int                     // heartbeats skipped since the last one was sent
 	proposedRoundByClient    map[uint32]uint64       // round of each client's update that is proposed but not yet applied
 	assignmentLatencyNanos   map[uint32]int64        // nanoseconds from proposing to applying each client's newest assignment
 	earlyUpdates             map[clientRound]*update // complete updates that arrived before their assignment or out of order
@@ -65,6 +67,17 @@ type leader[T vec.Float] struct {
 	finalDownloads finalDownloads
 	proposer       *batchProposer
 	bufferQuota    *bufferQuota
+}
+
+// leaderLoop is what the components that propose entries need of the leader.
+type leaderLoop[T vec.Float] interface {
+	withLockedState(do func(s *replica.State[T]))
+	processEventsLocked() *replica.State[T]
+	nextTimestamp() int64
+	proposeCommand(ctx context.Context, c ledger.Command) error
+	proposeOrEndTerm(ctx context.Context, e replica.Entry) error
+	runOnLoop(ctx context.Context, do func())
+	sendNotifications(to *workerSession, notes protocol.Notes)
 }
 
 // termRetryDelay is the delay before a node that is still the raft leader restarts its leader loop.
@@ -117,9 +130,6 @@ func (n *node[T]) runLeaderTerm(ctx context.Context) {
 func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T] {
 	l := &leader[T]{
 		n: n, term: term, endTerm: stop, lastTickedWindowDeadline: -1,
-		tasks: taskState[T]{
-			taskTimeByWorker: map[string]time.Duration{}, revokedTasksByWorker: map[string]int{}, timeout: initialTaskTimeout,
-		},
 		proposedRoundByClient:  map[uint32]uint64{},
 		assignmentLatencyNanos: map[uint32]int64{},
 		earlyUpdates:           map[clientRound]*update{},
@@ -144,6 +154,16 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		toRunTimeLocked: l.toRunTimeLocked, queueEntry: func(e replica.Entry) { l.pendingEntries = append(l.pendingEntries, e) },
 		clockOffsets: map[workerProcessKey]*clockOffset{},
 	}
+	l.evaluator = &evaluator[T]{
+		cfg: &n.cfg, problem: n.problem, loop: l, endTerm: stop, statusView: &n.statusView,
+		readParameters: func(v *ledger.Version[T]) ([]T, error) { return n.downloads.versions.readParameters(v) },
+		mu:             &n.mu, queue: &n.evalQueue, releaseLocked: n.releaseEvaluatedLocked,
+	}
+	l.tasks = &taskScheduler[T]{
+		cfg: &n.cfg, log: n.log, loop: l, sessions: l.sessions, proposer: l.proposer, evaluator: l.evaluator, rateLimiter: n.rateLimiter,
+		mu: &n.mu, signedVersionLocked: n.signedVersionLocked, publish: n.publish, stopNode: n.cancelWithError,
+		taskTimeByWorker: map[string]time.Duration{}, revokedTasksByWorker: map[string]int{}, timeout: initialTaskTimeout,
+	}
 	return l
 }
 
@@ -157,7 +177,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 	defer l.endTerm(nil)
 	wg.Go(func() { l.proposer.awaitProposals(ctx, l.endTerm, l.wakeLoop) })
 	if n.problem != nil {
-		wg.Go(func() { l.runEvaluationLoop(ctx) })
+		wg.Go(func() { l.evaluator.runLoop(ctx) })
 	}
 	if n.cfg.Run.Combines() {
 		wg.Go(func() { l.runAggregationProgram(ctx) })
@@ -199,7 +219,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 	}{
 		{l.subjects.Updates(), in.handleFrame},
 		{l.subjects.Hello(), l.heartbeatHandler(ctx)},
-		{l.subjects.Result(), l.resultHandler(ctx)},
+		{l.subjects.Result(), l.tasks.resultHandler(ctx)},
 		{l.subjects.Control(), l.controlHandler(ctx)},
 	} {
 		subscription, err := n.rateLimiter.subscribe(s.subject, "", s.handle)
@@ -209,6 +229,17 @@ func (l *leader[T]) run(ctx context.Context) error {
 		defer subscription.Close()
 	}
 	return l.loop(ctx)
+}
+
+// commitNoiseKey commits a fresh random key, if the run has noise. The leader must call it before
+// it subscribes to updates. See replica/noise.go.
+func (l *leader[T]) commitNoiseKey() error {
+	if _, isPrivate := l.n.cfg.Run.Privacy.Client(); !isPrivate {
+		return nil
+	}
+	var entry replica.NoiseKey
+	rand.Read(entry.Key[:]) //nolint:errcheck // never fails
+	return l.proposer.proposeAndWait(entry)
 }
 
 // close ends the term after all of its goroutines have exited. Entries applied afterwards are no
@@ -290,6 +321,15 @@ func (l *leader[T]) proposeCommand(ctx context.Context, c ledger.Command) error 
 	return l.flushAndPropose(ctx, replica.Command(c))
 }
 
+// proposeOrEndTerm proposes an entry, and ends the term if that fails.
+func (l *leader[T]) proposeOrEndTerm(ctx context.Context, e replica.Entry) error {
+	err := l.flushAndPropose(ctx, e)
+	if err != nil {
+		l.endTerm(err)
+	}
+	return err
+}
+
 // runLoopIteration runs one iteration of the leader's work: it notifies workers of decisions and
 // proposes all entries that are ready. It returns the delay until the next iteration is due.
 func (l *leader[T]) runLoopIteration(ctx context.Context) (time.Duration, error) {
@@ -303,7 +343,7 @@ func (l *leader[T]) runLoopIteration(ctx context.Context) (time.Duration, error)
 	if err := l.completePendingJoins(ctx); err != nil {
 		return 0, err
 	}
-	if err := l.assignTask(ctx); err != nil {
+	if err := l.tasks.assignTask(ctx); err != nil {
 		return 0, err
 	}
 	if err := l.registerClients(ctx); err != nil {

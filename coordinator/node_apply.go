@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"syscall"
@@ -176,4 +177,32 @@ func (n *node[T]) failFatallyLocked(err error) {
 	n.fatalErr = err
 	n.publishStatusLocked()
 	n.cancelWithError(err)
+}
+
+// requestNoiseLocked wakes the noise loop if an entry has changed the next version's noise.
+func (n *node[T]) requestNoiseLocked(e *replica.Effect) {
+	if n.state.Model.Noise() != nil && (e.Version != nil || e.Opened || e.Kind == replica.NoiseKeyEntry) {
+		select {
+		case n.noiseRequests <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// runNoiseLoop draws the next version's noise without the node's lock, until ctx is done. A commit
+// that comes first draws the rest itself.
+func (n *node[T]) runNoiseLoop(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.noiseRequests:
+		}
+		n.mu.Lock()
+		draws := n.state.NextNoise()
+		n.mu.Unlock()
+		if draws != nil {
+			draws.Fill(func() bool { return ctx.Err() != nil })
+		}
+	}
 }

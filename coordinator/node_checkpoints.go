@@ -117,3 +117,13 @@ func (k *modelCheckpointer[T]) releaseCandidates(m *ledger.Model[T], version uin
 func (k *modelCheckpointer[T]) adoptCandidate(v *ledger.Version[T]) {
 	k.nextBestModelCandidates = append(k.nextBestModelCandidates, v)
 }
+
+// releaseEvaluatedLocked releases a version whose evaluation is being proposed, unless the version may
+// turn out to be the best.
+func (n *node[T]) releaseEvaluatedLocked(v *ledger.Version[T]) {
+	if n.runRecord != nil && n.cfg.Run.Checkpoint.Best != "" {
+		n.checkpointer.adoptCandidate(v)
+	} else {
+		n.state.Model.Release(v)
+	}
+}

@@ -194,7 +194,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	}
 	n.rateLimiter.setClientCount(transport.Token(h.Worker), len(w.clients))
 	w.windowCountAtHeartbeat = state.Ledger.Mark()
-	s.Waiting, s.Task, s.Step = l.countMissingClientsLocked(state), l.assignedTask(w), l.sessions.fastestStepTime()
+	s.Waiting, s.Task, s.Step = l.countMissingClientsLocked(state), l.tasks.assignedTask(w), l.sessions.fastestStepTime()
 	return s
 }
 

@@ -1,0 +1,35 @@
+package coordinator
+
+import (
+	"reflect"
+	"sync/atomic"
+	"testing"
+
+	"weir/ledger"
+	"weir/problem"
+	"weir/replica"
+)
+
+// Proposing a version's metrics releases the version, and frees the queue for the next.
+func TestEvaluatorProposesTheCurrentVersion(t *testing.T) {
+	cfg := &Config{Run: loadConfig(t, fuzzedRun)}
+	loop := &recordingLoop{state: newOpenedState(t, cfg.Run)}
+	queue, version := newEvaluationQueue[float32](), &ledger.Version[float32]{Number: 3}
+	var released *ledger.Version[float32]
+	r := &evaluator[float32]{
+		cfg: cfg, loop: loop, statusView: new(atomic.Pointer[statusView]), queue: &queue,
+		releaseLocked: func(v *ledger.Version[float32]) { released = v },
+	}
+	r.statusView.Store(&statusView{genesis: new(replica.Genesis)})
+	queue.current = version
+	metrics := problem.Metrics{{Name: "loss", Value: 1}}
+	if err := r.propose(t.Context(), metrics, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	if want := []replica.Entry{replica.Evaluation{Version: 3, Time: 7, Metrics: metrics}}; !reflect.DeepEqual(loop.proposed, want) {
+		t.Errorf("proposed %+v, want %+v", loop.proposed, want)
+	}
+	if released != version || queue.current != nil || !queue.isEvaluatedLocked(3) {
+		t.Errorf("released %v, with the queue %+v", released, queue)
+	}
+}
