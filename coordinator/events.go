@@ -75,10 +75,7 @@ func (l *leader[T]) queueEffectLocked(e *replica.Effect) {
 	l.pendingEvents.effects = append(l.pendingEvents.effects, clone)
 	l.wakeLoop()
 	if l.n.state.Waits() {
-		select {
-		case l.windowSealed <- struct{}{}:
-		default:
-		}
+		l.rules.signalSealedWindow()
 	}
 }
 

@@ -37,6 +37,7 @@ type leader[T vec.Float] struct {
 	observer  *machineObserver[T]
 	tasks     *taskScheduler[T]
 	evaluator *evaluator[T]
+	rules     *ruleRunner[T]
 
 	// Only the leader loop accesses these fields.
 	skippedHeartbeats        int                     // heartbeats skipped since the last one was sent
@@ -61,7 +62,6 @@ type leader[T vec.Float] struct {
 	updates        chan *update
 	eventLoopCalls chan func()
 	wake           chan struct{} // signals a new pending event or a completed batch
-	windowSealed   chan struct{} // signals that a window is waiting for the external aggregation program
 
 	// These fields are shared with other goroutines.
 	finalDownloads finalDownloads
@@ -138,7 +138,6 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		updates:                make(chan *update, 64),
 		eventLoopCalls:         make(chan func(), 64),
 		wake:                   make(chan struct{}, 1),
-		windowSealed:           make(chan struct{}, 1),
 		proposer:               newBatchProposer(n.quorum.Propose),
 		bufferQuota:            newBufferQuota(n.modelBytes()),
 	}
@@ -164,6 +163,10 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		mu: &n.mu, signedVersionLocked: n.signedVersionLocked, publish: n.publish, stopNode: n.cancelWithError,
 		taskTimeByWorker: map[string]time.Duration{}, revokedTasksByWorker: map[string]int{}, timeout: initialTaskTimeout,
 	}
+	l.rules = &ruleRunner[T]{
+		cfg: &n.cfg, log: n.log, loop: l, proposer: l.proposer, endTerm: stop, mu: &n.mu, stateLocked: n.stateLocked,
+		windowSealed: make(chan struct{}, 1),
+	}
 	return l
 }
 
@@ -180,7 +183,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 		wg.Go(func() { l.evaluator.runLoop(ctx) })
 	}
 	if n.cfg.Run.Combines() {
-		wg.Go(func() { l.runAggregationProgram(ctx) })
+		wg.Go(func() { l.rules.run(ctx) })
 	}
 	wg.Go(func() { n.quorum.RunLeaderTasks(ctx) })
 	wg.Go(func() { l.observer.pollNodeLoads(ctx, l.runOnLoop) })
