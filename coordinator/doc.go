@@ -54,7 +54,7 @@
 // nodes are down. Nodes close an aggregation window at its deadline before they apply a later
 // command, so slow replication never moves an update into another version. With clients.durations,
 // run time follows the configured durations and a cluster makes the same decisions as the simulator
-// (order.go). Package agreement knows the exceptions.
+// (leader_updates.go). Package agreement knows the exceptions.
 //
 // The run record also stores each machine's wall-clock offset (leader_observer.go), to correlate the
 // run with other programs' logs. A heartbeat and its reply bound the offset to an interval, without

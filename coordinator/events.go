@@ -82,7 +82,7 @@ func (l *leader[T]) queueEffectLocked(e *replica.Effect) {
 // processEffectLocked updates the leader's state and alarms for one applied entry.
 func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	if e.Kind == replica.AdmissionEntry {
-		delete(l.proposedRoundByClient, e.Client)
+		delete(l.updateQueue.proposedRoundByClient, e.Client)
 	}
 	if e.Version != nil && e.Version.Updates > 0 {
 		l.n.alarms.RecordCommit(l.sessions.leaseClock.read())
@@ -103,7 +103,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	if d == nil {
 		return
 	}
-	l.preAggregator.batchSizes.recordDecision(d, e.Kind == replica.AdmissionEntry)
+	l.updateQueue.preAggregator.batchSizes.recordDecision(d, e.Kind == replica.AdmissionEntry)
 	if d.Stopped != "" {
 		l.mustAnnounceStop = true
 		l.observer.observeMachinesLocked(true)
@@ -128,10 +128,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	for _, a := range d.Cancel {
 		l.clientsToNotify[a.Client] = true
 		l.n.alarms.RecordVerdict(a.Client, a.Seq, ledger.TooOld)
-		if round := (clientRound{a.Client, a.Seq}); l.earlyUpdates[round] != nil {
-			l.bufferQuota.release(l.earlyUpdates[round])
-			delete(l.earlyUpdates, round)
-		}
+		l.updateQueue.dropEarlyUpdate(clientRound{a.Client, a.Seq})
 	}
 	latency := int64(0)
 	if !l.runStartTime.IsZero() && !l.n.cfg.hasFixedDurations() { // otherwise timestamps do not follow the leader's clock
@@ -141,7 +138,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 		l.clientsToNotify[a.Client] = true
 		l.observer.observeHostLocked(a.Client)
 		l.n.alarms.RecordRoundStart(a.Client, a.Seq, l.sessions.leaseClock.read())
-		l.assignmentLatencyNanos[a.Client] = latency
+		l.updateQueue.assignmentLatencyNanos[a.Client] = latency
 		l.n.alarms.RecordSelection(a.Client, l.n.state.Ledger)
 	}
 }

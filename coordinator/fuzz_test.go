@@ -211,7 +211,7 @@ func deliver(t *testing.T, l *leader[float32], handle func(transport.Message), m
 		case call := <-l.eventLoopCalls:
 			call()
 		case u := <-l.updates:
-			if err := l.handleUpdate(t.Context(), u); err != nil {
+			if err := l.updateQueue.handleUpdate(t.Context(), u); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -320,11 +320,11 @@ func FuzzUpdate(f *testing.F) {
 		for _, u := range in.partialUpdates {
 			kept += u.reservedBytes
 		}
-		for _, u := range l.earlyUpdates {
+		for _, u := range l.updateQueue.earlyUpdates {
 			kept += u.reservedBytes
 		}
-		if l.bufferQuota.reservedBytes != kept {
-			t.Errorf("%d bytes are taken, and %d kept", l.bufferQuota.reservedBytes, kept)
+		if l.updateQueue.bufferQuota.reservedBytes != kept {
+			t.Errorf("%d bytes are taken, and %d kept", l.updateQueue.bufferQuota.reservedBytes, kept)
 		}
 	})
 }

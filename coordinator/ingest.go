@@ -144,7 +144,7 @@ func (in *updateReceiver[T]) handleFailedRound(host *workerSession, client uint3
 
 func (in *updateReceiver[T]) dropPartialUpdate(client uint32) {
 	if u := in.partialUpdates[client]; u != nil {
-		in.l.bufferQuota.release(u)
+		in.l.updateQueue.bufferQuota.release(u)
 		delete(in.partialUpdates, client)
 	}
 }
@@ -192,7 +192,7 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 		}
 	} else {
 		if more := u.receivedBytes + size - u.reservedBytes; more > 0 {
-			if !in.l.bufferQuota.reserve(host.name, more) {
+			if !in.l.updateQueue.bufferQuota.reserve(host.name, more) {
 				in.rejectOverQuota(host, f.Client, size)
 				return
 			}
@@ -200,7 +200,7 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 		}
 		u.receivedBytes += size
 		u.lastFrameTime = time.Now()
-		in.l.preAggregator.lastFrameUnixNanos.Store(u.lastFrameTime.UnixNano())
+		in.l.updateQueue.preAggregator.lastFrameUnixNanos.Store(u.lastFrameTime.UnixNano())
 		if err := u.buffer.appendFrame(m.Bytes); err != nil {
 			in.l.n.spiller.fail(err)
 			in.dropPartialUpdate(f.Client)
@@ -233,7 +233,7 @@ func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame,
 	in.dropPartialUpdate(f.Client)
 	in.warnIfFeedbackLost(host, f)
 	reserve := size * int(f.Fragments)
-	if !in.l.bufferQuota.reserve(host.name, reserve) {
+	if !in.l.updateQueue.bufferQuota.reserve(host.name, reserve) {
 		in.rejectOverQuota(host, f.Client, size)
 		return nil
 	}
@@ -244,7 +244,7 @@ func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame,
 	var err error
 	if u.buffer, err = in.l.n.spiller.newUpdateBuffer(int(f.Fragments)); err != nil {
 		in.l.n.spiller.fail(err)
-		in.l.bufferQuota.release(u)
+		in.l.updateQueue.bufferQuota.release(u)
 		return nil
 	}
 	in.partialUpdates[f.Client] = u

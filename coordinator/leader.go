@@ -19,7 +19,7 @@ import (
 )
 
 // leader holds a node's state for one term as leader. It receives heartbeats and updates from
-// workers (workers.go, updates.go), proposes log entries (leader_proposer.go), and notifies workers of
+// workers (workers.go, leader_updates.go), proposes log entries (leader_proposer.go), and notifies workers of
 // the ledger's decisions (notifications.go). This state is not replicated: a new leader rebuilds it
 // from the log and the workers' heartbeats.
 //
@@ -32,26 +32,23 @@ type leader[T vec.Float] struct {
 	subjects transport.Subjects
 
 	// The components, which have the files leader_*.go.
-	sessions  *sessionTable
-	groups    *groupTable[T] // nil without secure aggregation
-	observer  *machineObserver[T]
-	tasks     *taskScheduler[T]
-	evaluator *evaluator[T]
-	rules     *ruleRunner[T]
+	sessions    *sessionTable
+	groups      *groupTable[T] // nil without secure aggregation
+	observer    *machineObserver[T]
+	tasks       *taskScheduler[T]
+	evaluator   *evaluator[T]
+	rules       *ruleRunner[T]
+	updateQueue *updateQueue[T]
 
 	// Only the leader loop accesses these fields.
-	skippedHeartbeats        int                     // heartbeats skipped since the last one was sent
-	proposedRoundByClient    map[uint32]uint64       // round of each client's update that is proposed but not yet applied
-	assignmentLatencyNanos   map[uint32]int64        // nanoseconds from proposing to applying each client's newest assignment
-	earlyUpdates             map[clientRound]*update // complete updates that arrived before their assignment or out of order
-	preAggregator            preAggregator[T]
+	busyHeartbeatTicks       <-chan time.Time // for serveUntilLogHasRoom
+	skippedHeartbeats        int              // heartbeats skipped since the last one was sent
 	failures                 failureTracker
 	clientsToNotify          map[uint32]bool // clients whose worker needs a notification
 	memoryEpoch              uint32          // feedback epoch of the update memory; see notifyMemoryResetLocked
 	mustAnnounceStop         bool            // the run has stopped, and a heartbeat must announce that
 	pendingEntries           []replica.Entry // digests and clock offsets waiting to be proposed
 	lastTimestamp            int64           // newest timestamp issued, in nanoseconds of run time
-	lastUpdateTimestamp      int64           // timestamp of the newest update
 	runStartTime             time.Time       // local time at which the run time was 0; zero before the run starts
 	lastTickedWindowDeadline int64           // window deadline for which the newest tick was proposed
 	startProposed            bool            // the Start command has been proposed
@@ -66,7 +63,6 @@ type leader[T vec.Float] struct {
 	// These fields are shared with other goroutines.
 	finalDownloads finalDownloads
 	proposer       *batchProposer
-	bufferQuota    *bufferQuota
 }
 
 // leaderLoop is what the components that propose entries need of the leader.
@@ -130,16 +126,12 @@ func (n *node[T]) runLeaderTerm(ctx context.Context) {
 func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T] {
 	l := &leader[T]{
 		n: n, term: term, endTerm: stop, lastTickedWindowDeadline: -1,
-		proposedRoundByClient:  map[uint32]uint64{},
-		assignmentLatencyNanos: map[uint32]int64{},
-		earlyUpdates:           map[clientRound]*update{},
-		failures:               failureTracker{excludedProcesses: map[uint32]string{}},
-		clientsToNotify:        map[uint32]bool{},
-		updates:                make(chan *update, 64),
-		eventLoopCalls:         make(chan func(), 64),
-		wake:                   make(chan struct{}, 1),
-		proposer:               newBatchProposer(n.quorum.Propose),
-		bufferQuota:            newBufferQuota(n.modelBytes()),
+		failures:        failureTracker{excludedProcesses: map[uint32]string{}},
+		clientsToNotify: map[uint32]bool{},
+		updates:         make(chan *update, 64),
+		eventLoopCalls:  make(chan func(), 64),
+		wake:            make(chan struct{}, 1),
+		proposer:        newBatchProposer(n.quorum.Propose),
 	}
 	l.sessions = newSessionTable(&n.cfg, n.log)
 	if n.cfg.Run.Aggregate.Secure {
@@ -166,6 +158,13 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 	l.rules = &ruleRunner[T]{
 		cfg: &n.cfg, log: n.log, loop: l, proposer: l.proposer, endTerm: stop, mu: &n.mu, stateLocked: n.stateLocked,
 		windowSealed: make(chan struct{}, 1),
+	}
+	l.updateQueue = &updateQueue[T]{
+		cfg: &n.cfg, log: n.log, counters: n.counters, alarms: n.alarms, rateLimiter: n.rateLimiter, spiller: n.spiller,
+		sessions: l.sessions, proposer: l.proposer, loop: l, modelBytes: n.modelBytes,
+		mu: &n.mu, signedVersionLocked: n.signedVersionLocked, maySumLocked: func() bool { return n.hasMemoryForSums },
+		recordsFrames: n.logRecorder != nil, bufferQuota: newBufferQuota(n.modelBytes()), earlyUpdates: map[clientRound]*update{},
+		proposedRoundByClient: map[uint32]uint64{}, assignmentLatencyNanos: map[uint32]int64{},
 	}
 	return l
 }
@@ -279,9 +278,9 @@ func (l *leader[T]) loop(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case u := <-l.updates:
-			err = l.handleUpdate(ctx, u)
+			err = l.updateQueue.handleUpdate(ctx, u)
 			for len(l.updates) > 0 && err == nil { // drain the queue, so that these updates share a batch
-				err = l.handleUpdate(ctx, <-l.updates)
+				err = l.updateQueue.handleUpdate(ctx, <-l.updates)
 			}
 		case call := <-l.eventLoopCalls:
 			call()
@@ -320,13 +319,19 @@ func (l *leader[T]) nextTimestamp() int64 {
 	return l.lastTimestamp
 }
 
+// nextTimestampFrom is like nextTimestamp, but advances the time to earliest if necessary.
+func (l *leader[T]) nextTimestampFrom(earliest int64) int64 {
+	l.lastTimestamp = max(l.nextTimestamp(), earliest)
+	return l.lastTimestamp
+}
+
 func (l *leader[T]) proposeCommand(ctx context.Context, c ledger.Command) error {
-	return l.flushAndPropose(ctx, replica.Command(c))
+	return l.updateQueue.flushAndPropose(ctx, replica.Command(c))
 }
 
 // proposeOrEndTerm proposes an entry, and ends the term if that fails.
 func (l *leader[T]) proposeOrEndTerm(ctx context.Context, e replica.Entry) error {
-	err := l.flushAndPropose(ctx, e)
+	err := l.updateQueue.flushAndPropose(ctx, e)
 	if err != nil {
 		l.endTerm(err)
 	}
@@ -365,12 +370,12 @@ func (l *leader[T]) runLoopIteration(ctx context.Context) (time.Duration, error)
 		return 0, err
 	}
 	if l.n.cfg.hasFixedDurations() {
-		return time.Hour, l.proposeInOrder(ctx)
+		return time.Hour, l.updateQueue.proposeInOrder(ctx)
 	}
-	if err := l.proposeEarlyUpdates(ctx); err != nil {
+	if err := l.updateQueue.proposeEarlyUpdates(ctx); err != nil {
 		return 0, err
 	}
-	untilFlush, err := l.preAggregate(ctx)
+	untilFlush, err := l.updateQueue.preAggregate(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -391,7 +396,7 @@ func (l *leader[T]) proposeTickIfDue(ctx context.Context, now int64) (time.Durat
 		return time.Duration(due - now), nil
 	}
 	l.lastTickedWindowDeadline = due
-	return time.Hour, l.flushAndServe(ctx, replica.Command(ledger.Command{Kind: ledger.Tick, Time: now}))
+	return time.Hour, l.updateQueue.flushAndServe(ctx, replica.Command(ledger.Command{Kind: ledger.Tick, Time: now}))
 }
 
 // proposePendingEntries proposes the digests and clock offsets collected since the last call.
@@ -426,7 +431,7 @@ func (l *leader[T]) proposeFinishIfDone(ctx context.Context) error {
 	if err := l.proposePendingEntries(ctx); err != nil {
 		return err
 	}
-	return l.flushAndPropose(ctx, replica.Finish{})
+	return l.updateQueue.flushAndPropose(ctx, replica.Finish{})
 }
 
 // hasNoEvaluator reports whether nobody can evaluate: the node has no data, and no worker that

@@ -282,14 +282,14 @@ func (t *groupTable[T]) newUpdate(g *group[T]) *update {
 // failGroupRound makes a member's failed round a failed round of its group.
 func (l *leader[T]) failGroupRound(ctx context.Context, g *group[T], m *maskedMessage) error {
 	l.n.rateLimiter.rejectMessage(m.host.name, "failed", invalidMessageTokenCost)
-	if l.proposedRoundByClient[g.client] == g.round.seq { // several members have failed
+	if l.updateQueue.proposedRoundByClient[g.client] == g.round.seq { // several members have failed
 		return nil
 	}
 	u := l.groups.newUpdate(g)
 	if u.rejectionReason = ledger.NotFinite; m.report.Failure != "" {
 		u.trainerError = problem.Brief(m.host.name + ": " + m.report.Failure)
 	}
-	return l.handleUpdate(ctx, u)
+	return l.updateQueue.handleUpdate(ctx, u)
 }
 
 // proposeGroupSum decodes the complete sum of a group's round, and proposes it.
@@ -309,7 +309,7 @@ func (l *leader[T]) proposeGroupSum(ctx context.Context, g *group[T], codec *com
 	if err != nil {
 		l.n.log.Warn("cannot encode the sum of a group", zap.Error(err))
 		u.rejectionReason = ledger.NotFinite
-		return l.handleUpdate(ctx, u)
+		return l.updateQueue.handleUpdate(ctx, u)
 	}
 	u.report = mergeGroupReports(r.reports)
 	if u.report.Norm, u.report.Contraction = stats.Norm, stats.Contraction; sizedLater {
@@ -321,7 +321,7 @@ func (l *leader[T]) proposeGroupSum(ctx context.Context, g *group[T], codec *com
 		buffer.frames, rest = append(buffer.frames, rest[:size:size]), rest[size:]
 	}
 	u.buffer, u.receivedBytes = buffer, len(frames)
-	return l.handleUpdate(ctx, u)
+	return l.updateQueue.handleUpdate(ctx, u)
 }
 
 // maxGroupSize keeps a size that the members have stated within the bounds of a report.

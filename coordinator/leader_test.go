@@ -31,12 +31,12 @@ func TestEarlyUpdatesAreKeptByRound(t *testing.T) {
 	n.state.Decide(ledger.Command{Kind: ledger.Start}, nil)
 	l := n.newLeader(1, nil)
 	for seq := uint64(2); seq <= 3; seq++ {
-		if err := l.handleUpdate(context.Background(), &update{seq: seq}); err != nil {
+		if err := l.updateQueue.handleUpdate(context.Background(), &update{seq: seq}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for seq := uint64(2); seq <= 3; seq++ {
-		if u := l.earlyUpdates[clientRound{0, seq}]; u == nil || u.seq != seq {
+		if u := l.updateQueue.earlyUpdates[clientRound{0, seq}]; u == nil || u.seq != seq {
 			t.Errorf("update %d is not kept: %+v", seq, u)
 		}
 	}

@@ -268,7 +268,7 @@ func (n *node[T]) sizeForModelLocked() {
 	n.problemDigests = []string{n.state.Problem.Digest(), n.state.Problem.FirstDigest()}
 	n.downloads.resetVersionsLocked(n.state)
 	if l := n.leader.Load(); l != nil {
-		l.bufferQuota.resize(n.state.Model.Dense())
+		l.updateQueue.bufferQuota.resize(n.state.Model.Dense())
 	}
 }
 

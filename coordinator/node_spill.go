@@ -14,7 +14,7 @@ import (
 // With a large model a node keeps only the replicated state and the update that it is applying in
 // memory, and spills everything else to temporary files:
 //
-//   - updates while they arrive and wait for the log (updatebuffer.go),
+//   - updates while they arrive and wait for the log (leader_updatebuffer.go),
 //   - versions that are still downloaded or evaluated after a commit has replaced them (node_fileversions.go),
 //   - the deltas of compressed versions (node_fileversions.go).
 //

@@ -1,7 +1,9 @@
 package coordinator
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"weir/protocol"
 	"weir/replica"
@@ -94,4 +96,29 @@ func (l *leader[T]) sendHeartbeat() {
 	b := l.n.newHeartbeatLocked(l.term)
 	l.n.mu.Unlock()
 	l.n.publish(l.n.subjects.Beat(), protocol.Encode(b))
+}
+
+// serveUntilLogHasRoom answers workers until the log has room for a frame.
+func (l *leader[T]) serveUntilLogHasRoom(ctx context.Context) error {
+	for l.proposer.batchesInFlight.Load() >= maxFrameBatchesInFlight {
+		if l.busyHeartbeatTicks == nil {
+			l.busyHeartbeatTicks = time.Tick(protocol.BeatEvery)
+		}
+		calls := l.eventLoopCalls
+		if len(l.updateQueue.preAggregator.deferredEntries) >= maxDeferredEntries {
+			calls = nil
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case call := <-calls:
+			call()
+		case <-l.busyHeartbeatTicks:
+			l.sendHeartbeatIfDue()
+			l.updateQueue.acknowledgeHeldUpdates()
+		case <-l.wake:
+			l.notifyWorkers()
+		}
+	}
+	return nil
 }

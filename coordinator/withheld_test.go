@@ -68,14 +68,14 @@ func TestWithheldUpdatesAreDropped(t *testing.T) {
 				}
 				time.Sleep(partialUpdateTimeout / 2)
 				in.dropExpiredUpdates()
-				if least := len(l.sessions.clientHosts) * codec.Dim() * 4; l.bufferQuota.reservedBytes < least {
-					t.Fatalf("%d bytes are taken by updates of %d", l.bufferQuota.reservedBytes, least)
+				if least := len(l.sessions.clientHosts) * codec.Dim() * 4; l.updateQueue.bufferQuota.reservedBytes < least {
+					t.Fatalf("%d bytes are taken by updates of %d", l.updateQueue.bufferQuota.reservedBytes, least)
 				}
 				after(l)
 				time.Sleep(time.Second)
 				in.dropExpiredUpdates()
-				if l.bufferQuota.reservedBytes != 0 || len(in.partialUpdates) != 0 {
-					t.Errorf("%d updates are still there, %d bytes taken", len(in.partialUpdates), l.bufferQuota.reservedBytes)
+				if l.updateQueue.bufferQuota.reservedBytes != 0 || len(in.partialUpdates) != 0 {
+					t.Errorf("%d updates are still there, %d bytes taken", len(in.partialUpdates), l.updateQueue.bufferQuota.reservedBytes)
 				}
 			})
 		})
@@ -101,8 +101,8 @@ func TestEarlyUpdatesAreDroppedWithTheirClient(t *testing.T) {
 	l, mallory := newLeaderWithPartialUpdates(t)
 	const size = 1000
 	for client := range l.sessions.clientHosts {
-		l.bufferQuota.reserve(mallory.name, size)
-		if err := l.handleUpdate(t.Context(), &update{
+		l.updateQueue.bufferQuota.reserve(mallory.name, size)
+		if err := l.updateQueue.handleUpdate(t.Context(), &update{
 			client: uint32(client), worker: mallory.name, process: mallory.process, seq: 2,
 			reservedBytes: size,
 		}); err != nil {
@@ -110,11 +110,11 @@ func TestEarlyUpdatesAreDroppedWithTheirClient(t *testing.T) {
 		}
 	}
 	for left := range 5 {
-		if err := l.proposeEarlyUpdates(t.Context()); err != nil {
+		if err := l.updateQueue.proposeEarlyUpdates(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if want := (4 - left) * size; l.bufferQuota.reservedBytes != want {
-			t.Errorf("%d clients have left, and %d bytes are taken, want %d", left, l.bufferQuota.reservedBytes, want)
+		if want := (4 - left) * size; l.updateQueue.bufferQuota.reservedBytes != want {
+			t.Errorf("%d clients have left, and %d bytes are taken, want %d", left, l.updateQueue.bufferQuota.reservedBytes, want)
 		}
 		l.n.state.Decide(ledger.Command{Kind: ledger.Leave, Client: uint32(left)}, nil)
 	}

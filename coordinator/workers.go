@@ -348,7 +348,7 @@ func (l *leader[T]) beginJoin(ctx context.Context, h *protocol.Hello, reply stri
 		}
 		session := &workerSession{name: h.Worker, process: h.Process, lastHeartbeat: l.sessions.leaseClock.now}
 		l.sessions.replaceSession(w, session, h.Clients)
-		l.dropEarlyUpdatesOf(session)
+		l.updateQueue.dropEarlyUpdatesOf(session)
 		if err := l.proposer.add(ctx, replica.Holder{Worker: h.Worker, Process: h.Process}); err != nil {
 			return err
 		}
@@ -398,7 +398,7 @@ func (l *leader[T]) checkOverdueRounds() {
 		l.sessions.lastCheckedClient = (l.sessions.lastCheckedClient + 1) % uint32(clients)
 		clientState := s.Ledger.Standing(l.sessions.lastCheckedClient)
 		host := l.sessions.clientHosts.get(l.sessions.lastCheckedClient)
-		hasArrived := l.proposedRoundByClient[l.sessions.lastCheckedClient] == clientState.Seq
+		hasArrived := l.updateQueue.proposedRoundByClient[l.sessions.lastCheckedClient] == clientState.Seq
 		if !clientState.Awaited || hasArrived || host == nil || s.Ledger.Stopped() != "" {
 			l.n.alarms.ClearHungAlarm(l.sessions.lastCheckedClient)
 			continue

@@ -55,7 +55,6 @@ type preAggregator[T vec.Float] struct {
 	// While the loop answers workers in the middle of a flush, their entries wait in deferredEntries.
 	isServing       bool
 	deferredEntries []replica.Entry
-	heartbeatTicks  <-chan time.Time
 
 	batchSizes         batchSizes
 	acks               heldUpdateAcks
@@ -69,29 +68,29 @@ type timestampedUpdate struct {
 }
 
 // shouldPreAggregate reports whether pre-aggregating u is possible, and likely to make the log smaller.
-func (l *leader[T]) shouldPreAggregate(u *update) bool {
-	n, f := l.n, &l.preAggregator
-	if f.disabled || n.logRecorder != nil || n.cfg.hasFixedDurations() || u.rejectionReason != ledger.None {
+func (q *updateQueue[T]) shouldPreAggregate(u *update) bool {
+	f := &q.preAggregator
+	if f.disabled || q.recordsFrames || q.cfg.hasFixedDurations() || u.rejectionReason != ledger.None {
 		return false
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	s := l.processEventsLocked()
-	if !n.hasMemoryForSums || !s.Folds() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	s := q.loop.processEventsLocked()
+	if !q.maySumLocked() || !s.Folds() {
 		return false
 	}
 	if len(f.summedUpdates) > 0 { // otherwise u would end the batch
 		return true
 	}
-	dense, window := s.Model.Dense(), n.cfg.Run.InFlight()
+	dense, window := s.Model.Dense(), q.cfg.Run.InFlight()
 	if row := s.Journal.Newest(); row != nil && row.Version > 0 {
 		window = row.Updates
 	}
 	batch := f.batchSizes.predictSize(window)
 	switch {
-	case 2*u.receivedBytes >= dense && window >= minPreAggregateUpdates && !n.spiller.isEnabled.Load():
+	case 2*u.receivedBytes >= dense && window >= minPreAggregateUpdates && !q.spiller.isEnabled.Load():
 		batch = window
-	case u.buffer.frameCount() == 1 && !l.proposer.isIdle(): // waiting for the log would take longer than replicating u
+	case u.buffer.frameCount() == 1 && !q.proposer.isIdle(): // waiting for the log would take longer than replicating u
 		return false
 	}
 	return u.receivedBytes >= max(minPreAggregateUpdateBytes, minUpdateBytesPerClient*s.Ledger.Clients()) &&
@@ -100,17 +99,17 @@ func (l *leader[T]) shouldPreAggregate(u *update) bool {
 
 // preAggregate adds the queued updates to the sum, and proposes the sum once a client or a commit
 // depends on it or its deadline has passed. It returns the delay until it must be called again.
-func (l *leader[T]) preAggregate(ctx context.Context) (time.Duration, error) {
-	l.acknowledgeHeldUpdates()
-	f := &l.preAggregator
-	rejected, mustFlush, err := l.sumQueuedUpdates()
+func (q *updateQueue[T]) preAggregate(ctx context.Context) (time.Duration, error) {
+	q.acknowledgeHeldUpdates()
+	f := &q.preAggregator
+	rejected, mustFlush, err := q.sumQueuedUpdates()
 	switch wait := time.Until(f.flushTime()); {
 	case err != nil || len(f.summedUpdates)+len(rejected) == 0:
 		return time.Hour, err
 	case wait > 0 && !mustFlush:
 		return wait, nil
 	}
-	return time.Hour, l.serveDuring(ctx, func() error { return l.proposeBatch(ctx, rejected) })
+	return time.Hour, q.serveDuring(ctx, func() error { return q.proposeBatch(ctx, rejected) })
 }
 
 // flushTime returns when the sum must be proposed, unless more frames arrive.
@@ -123,13 +122,13 @@ func (f *preAggregator[T]) flushTime() time.Time {
 
 // sumQueuedUpdates moves updates from the queue into the sum, until one ends the batch. It returns the
 // update that cannot be part of a sum, if there is one, and whether the batch must be proposed now.
-func (l *leader[T]) sumQueuedUpdates() (rejected []timestampedUpdate, mustFlush bool, err error) {
-	f := &l.preAggregator
+func (q *updateQueue[T]) sumQueuedUpdates() (rejected []timestampedUpdate, mustFlush bool, err error) {
+	f := &q.preAggregator
 	if len(f.summedUpdates) == 0 {
-		if len(f.queuedUpdates) == 0 || !l.proposer.isIdle() {
+		if len(f.queuedUpdates) == 0 || !q.proposer.isIdle() {
 			return nil, false, nil
 		}
-		l.withLockedState(func(s *replica.State[T]) { s.Fork(&f.sum) })
+		q.loop.withLockedState(func(s *replica.State[T]) { s.Fork(&f.sum) })
 		f.flushDeadline = time.Now().Add(maxFlushDelay)
 	}
 	for len(f.queuedUpdates) > 0 {
@@ -143,7 +142,7 @@ func (l *leader[T]) sumQueuedUpdates() (rejected []timestampedUpdate, mustFlush 
 		if d == nil {
 			return []timestampedUpdate{u}, true, nil
 		}
-		l.recordSummedUpdate(u, len(frames))
+		q.recordSummedUpdate(u, len(frames))
 		if d.Commit != nil || d.Stopped != "" || len(f.summedUpdates) == maxUpdatesPerSum {
 			return nil, true, nil
 		}
@@ -153,63 +152,63 @@ func (l *leader[T]) sumQueuedUpdates() (rejected []timestampedUpdate, mustFlush 
 }
 
 // recordSummedUpdate adds u to the batch, and drops the batch's frames once they are larger than the sum.
-func (l *leader[T]) recordSummedUpdate(u timestampedUpdate, frameCount int) {
-	f := &l.preAggregator
+func (q *updateQueue[T]) recordSummedUpdate(u timestampedUpdate, frameCount int) {
+	f := &q.preAggregator
 	if f.flushDelay = singleFrameFlushDelay; frameCount > 1 {
 		f.flushDelay = multiFrameFlushDelay
 	}
-	if host, deadline := l.sessions.clientHosts.get(u.client), time.Now().Add(f.flushDelay); deadline.Before(f.flushDeadline) &&
+	if host, deadline := q.sessions.clientHosts.get(u.client), time.Now().Add(f.flushDelay); deadline.Before(f.flushDeadline) &&
 		(host == nil || !host.heedsRepeatedAcks) {
 		f.flushDeadline = deadline
 	}
 	f.summedUpdates, f.summedBytes = append(f.summedUpdates, u), f.summedBytes+u.receivedBytes
 	switch {
 	case f.isSumSmaller:
-		l.releaseFrames(u.update)
-	case len(f.summedUpdates) > 1 && f.summedBytes >= l.n.modelBytes():
+		q.releaseFrames(u.update)
+	case len(f.summedUpdates) > 1 && f.summedBytes >= q.modelBytes():
 		f.isSumSmaller = true
 		for _, u := range f.summedUpdates {
-			l.releaseFrames(u.update)
+			q.releaseFrames(u.update)
 		}
 	}
 }
 
-func (l *leader[T]) releaseFrames(u *update) {
-	l.bufferQuota.release(u)
+func (q *updateQueue[T]) releaseFrames(u *update) {
+	q.bufferQuota.release(u)
 	u.buffer = nil
 }
 
 // proposeBatch proposes the smaller of the summed updates and their sum, and then the given updates.
-func (l *leader[T]) proposeBatch(ctx context.Context, later []timestampedUpdate) error {
-	f := &l.preAggregator
+func (q *updateQueue[T]) proposeBatch(ctx context.Context, later []timestampedUpdate) error {
+	f := &q.preAggregator
 	summed, isSumSmaller := f.summedUpdates, f.isSumSmaller
 	if f.summedUpdates, f.summedBytes, f.isSumSmaller = nil, 0, false; !isSumSmaller {
-		return l.proposeIndividually(ctx, append(summed, later...))
+		return q.proposeIndividually(ctx, append(summed, later...))
 	}
-	switch err := f.sum.ForEachEntry(func(e replica.Entry) error { return l.proposeAtLogPace(ctx, e) }); {
+	switch err := f.sum.ForEachEntry(func(e replica.Entry) error { return q.proposeAtLogPace(ctx, e) }); {
 	case errors.Is(err, compress.ErrNotFinite): // the workers will resend these updates
-		l.n.log.Warn("cannot encode the sum of updates; disabling pre-aggregation for this term", zap.Error(err))
+		q.log.Warn("cannot encode the sum of updates; disabling pre-aggregation for this term", zap.Error(err))
 		f.disabled = true
 		for _, u := range summed {
-			delete(l.proposedRoundByClient, u.client)
+			delete(q.proposedRoundByClient, u.client)
 		}
 	case err != nil:
 		return err
-	case l.n.counters.preAggregatedUpdates.Add(uint64(len(summed))) == uint64(len(summed)):
-		l.n.log.Info("pre-aggregating updates; only their sums are replicated")
+	case q.counters.preAggregatedUpdates.Add(uint64(len(summed))) == uint64(len(summed)):
+		q.log.Info("pre-aggregating updates; only their sums are replicated")
 	}
-	return l.proposeIndividually(ctx, later)
+	return q.proposeIndividually(ctx, later)
 }
 
 // proposeIndividually proposes each update with its own frames, without pre-aggregation.
-func (l *leader[T]) proposeIndividually(ctx context.Context, updates []timestampedUpdate) error {
+func (q *updateQueue[T]) proposeIndividually(ctx context.Context, updates []timestampedUpdate) error {
 	for _, u := range updates {
-		err := l.proposeEarlyFrames(ctx, u.update, func() error { return l.serveWhileLogIsBusy(ctx) })
-		if l.bufferQuota.release(u.update); err != nil {
+		err := q.proposeEarlyFrames(ctx, u.update, func() error { return q.serveWhileLogIsBusy(ctx) })
+		if q.bufferQuota.release(u.update); err != nil {
 			return err
 		}
 		for _, e := range u.logEntries(u.timestamp) {
-			if err := l.proposeAtLogPace(ctx, e); err != nil {
+			if err := q.proposeAtLogPace(ctx, e); err != nil {
 				return err
 			}
 		}
@@ -219,28 +218,109 @@ func (l *leader[T]) proposeIndividually(ctx context.Context, updates []timestamp
 
 // flushAndPropose flushes all buffered updates and then proposes entries, which preserves their
 // order. In the middle of another flush, the entries follow that flush.
-func (l *leader[T]) flushAndPropose(ctx context.Context, entries ...replica.Entry) error {
-	if f := &l.preAggregator; f.isServing {
+func (q *updateQueue[T]) flushAndPropose(ctx context.Context, entries ...replica.Entry) error {
+	if f := &q.preAggregator; f.isServing {
 		f.deferredEntries = append(f.deferredEntries, entries...)
 		return nil
 	}
-	return l.flushUpdates(ctx, entries)
+	return q.flushUpdates(ctx, entries)
 }
 
 // flushAndServe is like flushAndPropose, but answers workers meanwhile; see serveDuring.
-func (l *leader[T]) flushAndServe(ctx context.Context, entries ...replica.Entry) error {
-	return l.serveDuring(ctx, func() error { return l.flushUpdates(ctx, entries) })
+func (q *updateQueue[T]) flushAndServe(ctx context.Context, entries ...replica.Entry) error {
+	return q.serveDuring(ctx, func() error { return q.flushUpdates(ctx, entries) })
 }
 
-func (l *leader[T]) flushUpdates(ctx context.Context, entries []replica.Entry) error {
-	rejected, _, err := l.sumQueuedUpdates()
+func (q *updateQueue[T]) flushUpdates(ctx context.Context, entries []replica.Entry) error {
+	rejected, _, err := q.sumQueuedUpdates()
 	if err != nil {
 		return err
 	}
-	queued := l.preAggregator.queuedUpdates
-	l.preAggregator.queuedUpdates = nil
-	if err := l.proposeBatch(ctx, append(rejected, queued...)); err != nil {
+	queued := q.preAggregator.queuedUpdates
+	q.preAggregator.queuedUpdates = nil
+	if err := q.proposeBatch(ctx, append(rejected, queued...)); err != nil {
 		return err
 	}
-	return l.proposer.add(ctx, entries...)
+	return q.proposer.add(ctx, entries...)
+}
+
+// batchSizes predicts how many updates can share a sum: how many are admitted in a row before a client
+// or a version depends on one of them.
+type batchSizes struct {
+	current      int // updates since the last decision that somebody waited for
+	maxInWindow  int
+	maxPrevious  int // maxInWindow at the last commit
+	hasCommitted bool
+}
+
+// recordDecision counts an applied decision.
+func (b *batchSizes) recordDecision(d *ledger.Decision, isAdmission bool) {
+	if isAdmission && d.Verdict == ledger.Admitted {
+		b.current++
+	}
+	if b.maxInWindow = max(b.maxInWindow, b.current); isAwaited(d) {
+		b.current = 0
+	}
+	if d.Commit != nil {
+		*b = batchSizes{maxPrevious: b.maxInWindow, hasCommitted: true}
+	}
+}
+
+// predictSize returns the largest batch of the previous window, or the window's expected number of
+// updates if this leader has seen no commit and no sign of smaller batches.
+func (b *batchSizes) predictSize(window int) int {
+	switch {
+	case b.hasCommitted:
+		return b.maxPrevious
+	case b.maxInWindow > b.current:
+		return b.maxInWindow
+	}
+	return window
+}
+
+// isAwaited reports whether a client, or the run, waits for a decision to be in the log.
+func isAwaited(d *ledger.Decision) bool {
+	return d.Commit != nil || d.Stopped != "" || len(d.Assign) > 0 || len(d.Cancel) > 0
+}
+
+// Writing a large update or sum to the log takes longer than a worker waits for its leader, so the
+// leader loop keeps answering workers meanwhile. It proposes no other update, whose frames would
+// discard these.
+
+const (
+	maxFrameBatchesInFlight = maxBatchesInFlight / 2 // leaves space in the proposal pipeline for other entries
+	maxDeferredEntries      = 1024                   // with that many, further calls wait for the end of the flush
+)
+
+// serveDuring runs propose, and lets it answer workers while it waits for the log. The ledger's entries
+// that result from that have later timestamps, so they are proposed afterwards. Only the top level of
+// the leader loop may call serveDuring, since answering a worker changes the leader's state.
+func (q *updateQueue[T]) serveDuring(ctx context.Context, propose func() error) error {
+	f := &q.preAggregator
+	for {
+		f.isServing = true
+		err := propose()
+		deferred := f.deferredEntries
+		if f.isServing, f.deferredEntries = false, nil; err != nil || len(deferred) == 0 {
+			return err
+		}
+		propose = func() error { return q.flushUpdates(ctx, deferred) }
+	}
+}
+
+// proposeAtLogPace proposes an entry of an update or of a sum.
+func (q *updateQueue[T]) proposeAtLogPace(ctx context.Context, e replica.Entry) error {
+	if err := q.serveWhileLogIsBusy(ctx); err != nil {
+		return err
+	}
+	return q.proposer.add(ctx, e)
+}
+
+// serveWhileLogIsBusy answers workers until the log has room for a frame. Outside of serveDuring it
+// returns at once.
+func (q *updateQueue[T]) serveWhileLogIsBusy(ctx context.Context) error {
+	if !q.preAggregator.isServing {
+		return nil
+	}
+	return q.loop.serveUntilLogHasRoom(ctx)
 }
