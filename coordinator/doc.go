@@ -10,7 +10,7 @@
 //
 // # Leader and followers
 //
-// The leader (leader.go) receives updates from NATS frame by frame (ingest.go) and verifies each
+// The leader (leader.go) receives updates from NATS frame by frame (leader_ingest.go) and verifies each
 // frame. It proposes an update to raft once all frames have arrived. A single goroutine timestamps
 // and proposes all entries.
 //

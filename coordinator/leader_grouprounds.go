@@ -13,7 +13,6 @@ import (
 	"weir/problem"
 	"weir/protocol"
 	"weir/replica"
-	"weir/transport"
 	"weir/vec"
 )
 
@@ -170,34 +169,10 @@ type maskedMessage struct {
 	bytes  int
 }
 
-// handleMaskedFrame is handleFrame with secure aggregation. It verifies a message, and passes it to
-// the leader loop.
-func (in *updateReceiver[T]) handleMaskedFrame(m transport.Message) {
-	l, n := in.l, in.l.n
-	client, process, validSubject := n.subjects.ParseUpdate(m.Subject)
-	host := l.sessions.clientHosts.get(client)
-	if !validSubject || host == nil || host.process != process || transport.Token(host.name) != m.Sender() {
-		n.rateLimiter.rejectMessage(m.Sender(), "another process's client", frameTokenCost(len(m.Data)))
-		return
-	}
-	message, err := protocol.DecodeFrame(m.Data)
-	if err != nil || message.Report != nil && message.Report.Fault() != ledger.None {
-		n.rateLimiter.rejectMessage(host.name, "malformed message", invalidMessageTokenCost)
-		return
-	}
-	masked := &maskedMessage{host: host, client: client, report: message.Report, bytes: len(m.Data)}
-	if message.Report == nil || message.Report.Void == 0 {
-		n.mu.Lock()
-		codec := n.state.Model.Codec()
-		n.mu.Unlock()
-		var rest []byte
-		if masked.frame, rest, err = codec.ParseMasked(message.Bytes); err != nil || len(rest) > 0 || masked.frame.Client != client {
-			n.rateLimiter.rejectMessage(host.name, frameErrorLabel(err), invalidMessageTokenCost)
-			return
-		}
-	}
-	l.runOnLoop(in.ctx, func() {
-		if err := l.handleMaskedMessage(in.ctx, masked); err != nil {
+// queueMaskedMessage passes a verified message to the leader loop.
+func (l *leader[T]) queueMaskedMessage(ctx context.Context, masked *maskedMessage) {
+	l.runOnLoop(ctx, func() {
+		if err := l.handleMaskedMessage(ctx, masked); err != nil {
 			l.endTerm(err)
 		}
 	})

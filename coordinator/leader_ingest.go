@@ -3,6 +3,8 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -12,6 +14,7 @@ import (
 	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
+	"weir/replica"
 	"weir/transport"
 	"weir/vec"
 )
@@ -23,39 +26,66 @@ const partialUpdateTimeout = time.Minute
 // updateReceiver verifies frames from workers and reassembles them into updates. Only the
 // subscription's goroutine uses it.
 type updateReceiver[T vec.Float] struct {
-	l                   *leader[T]
+	cfg                *Config
+	log                *zap.Logger
+	subjects           transport.Subjects
+	rateLimiter        *rateLimiter
+	spiller            *spiller
+	clientHosts        clientHosts
+	bufferQuota        *bufferQuota
+	lastFrameUnixNanos *atomic.Int64 // see preAggregator
+	loop               receiverLoop
+	updates            chan<- *update // to the leader loop
+
+	mu                  *sync.Mutex // node.mu
+	stateLocked         func() *replica.State[T]
+	signedVersionLocked func() protocol.Newest
+
 	ctx                 context.Context //nolint:containedctx // the subscription's handler has no other way to get a context
 	partialUpdates      map[uint32]*update
 	spooledUpdates      map[uint32]*update // each client's newest complete update that has a spool
 	lastExpiryCheckTime time.Time
 }
 
+// receiverLoop is what the receiver's goroutine may call of the leader.
+type receiverLoop interface {
+	sendClientState(client uint32)
+	sendNotifications(to *workerSession, notes protocol.Notes)
+	queueMaskedMessage(ctx context.Context, masked *maskedMessage)
+}
+
 func newUpdateReceiver[T vec.Float](ctx context.Context, l *leader[T]) *updateReceiver[T] {
-	return &updateReceiver[T]{l: l, ctx: ctx, partialUpdates: map[uint32]*update{}, spooledUpdates: map[uint32]*update{}}
+	n, q := l.n, l.updateQueue
+	return &updateReceiver[T]{
+		cfg: &n.cfg, log: n.log, subjects: n.subjects, rateLimiter: n.rateLimiter, spiller: n.spiller, clientHosts: l.sessions.clientHosts,
+		bufferQuota: q.bufferQuota, lastFrameUnixNanos: &q.preAggregator.lastFrameUnixNanos, loop: l, updates: l.updates,
+		mu: &n.mu, stateLocked: n.stateLocked, signedVersionLocked: n.signedVersionLocked,
+		ctx: ctx, partialUpdates: map[uint32]*update{}, spooledUpdates: map[uint32]*update{},
+	}
 }
 
 // handleFrame validates one frame message and adds it to its update.
 func (in *updateReceiver[T]) handleFrame(m transport.Message) {
-	if in.l.groups != nil {
+	if in.cfg.Run.Aggregate.Secure {
 		in.handleMaskedFrame(m)
 		return
 	}
-	n := in.l.n
-	client, process, validSubject := n.subjects.ParseUpdate(m.Subject)
-	n.mu.Lock()
-	clientState := n.state.Ledger.Standing(client)
-	codec := n.state.Model.Codec()
-	rules := n.state.Ledger.Rules()
-	n.mu.Unlock()
-	host := in.l.sessions.clientHosts.get(client)
+	client, process, validSubject := in.subjects.ParseUpdate(m.Subject)
+	in.mu.Lock()
+	state := in.stateLocked()
+	clientState := state.Ledger.Standing(client)
+	codec := state.Model.Codec()
+	rules := state.Ledger.Rules()
+	in.mu.Unlock()
+	host := in.clientHosts.get(client)
 	in.dropExpiredUpdates()
 	switch {
 	case !validSubject || !clientState.Present:
-		n.rateLimiter.rejectMessage(m.Sender(), ledger.UnknownClient.String(), frameTokenCost(len(m.Data)))
+		in.rateLimiter.rejectMessage(m.Sender(), ledger.UnknownClient.String(), frameTokenCost(len(m.Data)))
 		return
 	case host == nil || host.process != process || transport.Token(host.name) != m.Sender():
 		// A worker's updates are rejected until the leader has accepted its heartbeat.
-		n.rateLimiter.rejectMessage(m.Sender(), "another process's client", frameTokenCost(len(m.Data)))
+		in.rateLimiter.rejectMessage(m.Sender(), "another process's client", frameTokenCost(len(m.Data)))
 		return
 	}
 	message, err := protocol.DecodeFrame(m.Data)
@@ -82,14 +112,14 @@ func (in *updateReceiver[T]) handleFrame(m transport.Message) {
 		in.rejectInvalidFrame(host, client, clientState, ledger.BadFrame, frameErrorLabel(err))
 	case frame.Client != client:
 		// a forged frame must not end another client's round
-		n.rateLimiter.rejectMessage(host.name, "another client's update", frameTokenCost(len(m.Data)))
+		in.rateLimiter.rejectMessage(host.name, "another client's update", frameTokenCost(len(m.Data)))
 	case frame.Seq < clientState.Seq || frame.Seq == clientState.Seq && !clientState.Awaited:
-		n.rateLimiter.rejectMessage(host.name, ledger.NotAssigned.String(), frameTokenCost(len(m.Data)))
+		in.rateLimiter.rejectMessage(host.name, ledger.NotAssigned.String(), frameTokenCost(len(m.Data)))
 		if frame.Fragment == 0 {
-			in.l.sendClientState(client)
+			in.loop.sendClientState(client)
 		}
-	case frame.Seq > clientState.Seq+uint64(n.cfg.Run.Local.Pipeline):
-		n.rateLimiter.rejectMessage(host.name, ledger.NotAssigned.String(), frameTokenCost(len(m.Data)))
+	case frame.Seq > clientState.Seq+uint64(in.cfg.Run.Local.Pipeline):
+		in.rateLimiter.rejectMessage(host.name, ledger.NotAssigned.String(), frameTokenCost(len(m.Data)))
 	default:
 		in.appendFrame(host, &frame, message, len(m.Data))
 	}
@@ -117,7 +147,7 @@ func frameErrorLabel(err error) string {
 
 // rejectInvalidFrame charges the worker for an invalid frame, and fails the client's current round.
 func (in *updateReceiver[T]) rejectInvalidFrame(host *workerSession, id uint32, state ledger.Standing, why ledger.Reason, label string) {
-	in.l.n.rateLimiter.rejectMessage(host.name, label, invalidMessageTokenCost)
+	in.rateLimiter.rejectMessage(host.name, label, invalidMessageTokenCost)
 	if state.Awaited {
 		in.dropPartialUpdate(id)
 		in.sendToLeaderLoop(&update{client: id, worker: host.name, process: host.process, seq: state.Seq, rejectionReason: why})
@@ -129,7 +159,7 @@ func (in *updateReceiver[T]) rejectInvalidFrame(host *workerSession, id uint32, 
 func (in *updateReceiver[T]) handleFailedRound(host *workerSession, client uint32, clientState ledger.Standing, r *protocol.Report) {
 	switch {
 	case r.Void == clientState.Seq && clientState.Awaited && r.Failure != "":
-		in.l.n.rateLimiter.rejectMessage(host.name, "failed", invalidMessageTokenCost)
+		in.rateLimiter.rejectMessage(host.name, "failed", invalidMessageTokenCost)
 		in.dropPartialUpdate(client)
 		in.sendToLeaderLoop(&update{
 			client: client, worker: host.name, process: host.process, seq: clientState.Seq,
@@ -138,13 +168,13 @@ func (in *updateReceiver[T]) handleFailedRound(host *workerSession, client uint3
 	case r.Void == clientState.Seq && clientState.Awaited:
 		in.rejectInvalidFrame(host, client, clientState, ledger.NotFinite, ledger.NotFinite.String())
 	case r.Void <= clientState.Seq:
-		in.l.sendClientState(client)
+		in.loop.sendClientState(client)
 	}
 }
 
 func (in *updateReceiver[T]) dropPartialUpdate(client uint32) {
 	if u := in.partialUpdates[client]; u != nil {
-		in.l.updateQueue.bufferQuota.release(u)
+		in.bufferQuota.release(u)
 		delete(in.partialUpdates, client)
 	}
 }
@@ -158,7 +188,7 @@ func (in *updateReceiver[T]) dropExpiredUpdates() {
 	}
 	in.lastExpiryCheckTime = now
 	for client, u := range in.partialUpdates {
-		host := in.l.sessions.clientHosts.get(client)
+		host := in.clientHosts.get(client)
 		if host == nil || host.process != u.process || now.Sub(u.lastFrameTime) > partialUpdateTimeout {
 			in.dropPartialUpdate(client)
 		}
@@ -170,7 +200,7 @@ func (in *updateReceiver[T]) dropExpiredUpdates() {
 func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame, m protocol.Frame, size int) {
 	if u := in.spooledUpdates[f.Client]; u != nil && u.buffer.isWaitingForLog() && u.process == host.process && u.seq == f.Seq {
 		// The log is slower than the worker's retransmission timeout, but nothing was lost.
-		in.l.n.rateLimiter.chargeSender(host.name, frameTokenCost(size))
+		in.rateLimiter.chargeSender(host.name, frameTokenCost(size))
 		in.acknowledgeFrames(host, f, u)
 		return
 	}
@@ -185,14 +215,14 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 		}
 	}
 	if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) != u.buffer.frameCount() {
-		in.l.n.rateLimiter.chargeSender(host.name, frameTokenCost(size))
+		in.rateLimiter.chargeSender(host.name, frameTokenCost(size))
 		if u == nil || u.seq != f.Seq || u.baseVersion != f.Base || int(f.Fragment) > u.buffer.frameCount() {
 			in.acknowledgeFrames(host, f, u)
 			return
 		}
 	} else {
 		if more := u.receivedBytes + size - u.reservedBytes; more > 0 {
-			if !in.l.updateQueue.bufferQuota.reserve(host.name, more) {
+			if !in.bufferQuota.reserve(host.name, more) {
 				in.rejectOverQuota(host, f.Client, size)
 				return
 			}
@@ -200,9 +230,9 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 		}
 		u.receivedBytes += size
 		u.lastFrameTime = time.Now()
-		in.l.updateQueue.preAggregator.lastFrameUnixNanos.Store(u.lastFrameTime.UnixNano())
+		in.lastFrameUnixNanos.Store(u.lastFrameTime.UnixNano())
 		if err := u.buffer.appendFrame(m.Bytes); err != nil {
-			in.l.n.spiller.fail(err)
+			in.spiller.fail(err)
 			in.dropPartialUpdate(f.Client)
 			return
 		}
@@ -225,7 +255,7 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 // the worker's rate limit.
 func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame, report *protocol.Report, size int) *update {
 	if in.partialUpdates[f.Client] != nil || report == nil {
-		in.l.n.rateLimiter.chargeSender(host.name, frameTokenCost(size))
+		in.rateLimiter.chargeSender(host.name, frameTokenCost(size))
 	}
 	if report == nil {
 		return nil
@@ -233,7 +263,7 @@ func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame,
 	in.dropPartialUpdate(f.Client)
 	in.warnIfFeedbackLost(host, f)
 	reserve := size * int(f.Fragments)
-	if !in.l.updateQueue.bufferQuota.reserve(host.name, reserve) {
+	if !in.bufferQuota.reserve(host.name, reserve) {
 		in.rejectOverQuota(host, f.Client, size)
 		return nil
 	}
@@ -242,9 +272,9 @@ func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame,
 		reservedBytes: reserve, fromV3Worker: host.isV3Worker.Load(),
 	}
 	var err error
-	if u.buffer, err = in.l.n.spiller.newUpdateBuffer(int(f.Fragments)); err != nil {
-		in.l.n.spiller.fail(err)
-		in.l.updateQueue.bufferQuota.release(u)
+	if u.buffer, err = in.spiller.newUpdateBuffer(int(f.Fragments)); err != nil {
+		in.spiller.fail(err)
+		in.bufferQuota.release(u)
 		return nil
 	}
 	in.partialUpdates[f.Client] = u
@@ -254,38 +284,64 @@ func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame,
 // warnIfFeedbackLost logs a warning if a client has lost its error-feedback state, which resets the
 // server's update memory.
 func (in *updateReceiver[T]) warnIfFeedbackLost(host *workerSession, f *compress.Frame) {
-	n := in.l.n
-	n.mu.Lock()
-	cursor, mean := n.state.Model.Cursor(f.Client), n.state.Model.Codec().Mean()
-	n.mu.Unlock()
+	in.mu.Lock()
+	cursor, mean := in.stateLocked().Model.Cursor(f.Client), in.stateLocked().Model.Codec().Mean()
+	in.mu.Unlock()
 	if mean && cursor.Step > 0 && f.Epoch > cursor.Epoch {
-		n.log.Warn("a client lost its feedback memory; resetting the update memory of all clients",
+		in.log.Warn("a client lost its feedback memory; resetting the update memory of all clients",
 			zap.Uint32("client", f.Client), zap.String("worker", host.name))
 	}
 }
 
 // rejectOverQuota drops an update because the buffer quota is exhausted. The worker will resend it.
 func (in *updateReceiver[T]) rejectOverQuota(host *workerSession, client uint32, size int) {
-	in.l.n.rateLimiter.rejectMessage(host.name, "busy", frameTokenCost(size))
+	in.rateLimiter.rejectMessage(host.name, "busy", frameTokenCost(size))
 	in.dropPartialUpdate(client)
 }
 
 // acknowledgeFrames tells a client how many frames of its update have arrived.
 func (in *updateReceiver[T]) acknowledgeFrames(host *workerSession, f *compress.Frame, u *update) {
-	n := in.l.n
-	n.mu.Lock()
-	note, newest := n.state.Note(f.Client), n.signedVersionLocked()
-	n.mu.Unlock()
+	in.mu.Lock()
+	note, newest := in.stateLocked().Note(f.Client), in.signedVersionLocked()
+	in.mu.Unlock()
 	note.AckSeq = f.Seq
 	if u != nil && u.seq == f.Seq {
 		note.Received = uint32(u.buffer.frameCount())
 	}
-	in.l.sendNotifications(host, protocol.Notes{Newest: newest, Clients: []protocol.Note{note}})
+	in.loop.sendNotifications(host, protocol.Notes{Newest: newest, Clients: []protocol.Note{note}})
 }
 
 func (in *updateReceiver[T]) sendToLeaderLoop(u *update) {
 	select {
-	case in.l.updates <- u:
+	case in.updates <- u:
 	case <-in.ctx.Done():
 	}
+}
+
+// handleMaskedFrame is handleFrame with secure aggregation. It verifies a message, and passes it to
+// the leader loop.
+func (in *updateReceiver[T]) handleMaskedFrame(m transport.Message) {
+	client, process, validSubject := in.subjects.ParseUpdate(m.Subject)
+	host := in.clientHosts.get(client)
+	if !validSubject || host == nil || host.process != process || transport.Token(host.name) != m.Sender() {
+		in.rateLimiter.rejectMessage(m.Sender(), "another process's client", frameTokenCost(len(m.Data)))
+		return
+	}
+	message, err := protocol.DecodeFrame(m.Data)
+	if err != nil || message.Report != nil && message.Report.Fault() != ledger.None {
+		in.rateLimiter.rejectMessage(host.name, "malformed message", invalidMessageTokenCost)
+		return
+	}
+	masked := &maskedMessage{host: host, client: client, report: message.Report, bytes: len(m.Data)}
+	if message.Report == nil || message.Report.Void == 0 {
+		in.mu.Lock()
+		codec := in.stateLocked().Model.Codec()
+		in.mu.Unlock()
+		var rest []byte
+		if masked.frame, rest, err = codec.ParseMasked(message.Bytes); err != nil || len(rest) > 0 || masked.frame.Client != client {
+			in.rateLimiter.rejectMessage(host.name, frameErrorLabel(err), invalidMessageTokenCost)
+			return
+		}
+	}
+	in.loop.queueMaskedMessage(in.ctx, masked)
 }
