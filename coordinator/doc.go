@@ -37,7 +37,7 @@
 // The leader's per-term state belongs to one goroutine, the leader loop (leader.go). Subscription
 // handlers and timers validate their messages and pass them to the loop over channels. Whenever the
 // loop reads the replicated state, it first processes the effects of newly applied entries under
-// the same lock (events.go), so its own state never contradicts the replicated state. Other
+// the same lock (leader_events.go), so its own state never contradicts the replicated state. Other
 // goroutines read only the table of client hosts.
 //
 // A function whose name ends in Locked must be called with a mutex held: node.mu, unless its

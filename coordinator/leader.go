@@ -3,12 +3,8 @@ package coordinator
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"sync"
 	"time"
-
-	"github.com/hashicorp/raft"
-	"go.uber.org/zap"
 
 	"weir/aggregate"
 	"weir/ledger"
@@ -19,8 +15,8 @@ import (
 )
 
 // leader holds a node's state for one term as leader. It receives heartbeats and updates from
-// workers (workers.go, leader_updates.go), proposes log entries (leader_proposer.go), and notifies workers of
-// the ledger's decisions (notifications.go). This state is not replicated: a new leader rebuilds it
+// workers (leader_workers.go, leader_updates.go), proposes log entries (leader_proposer.go), and notifies workers of
+// the ledger's decisions (leader_notifications.go). This state is not replicated: a new leader rebuilds it
 // from the log and the workers' heartbeats.
 //
 // A single goroutine, the leader loop, timestamps and proposes all entries, so that timestamps in
@@ -39,6 +35,7 @@ type leader[T vec.Float] struct {
 	evaluator   *evaluator[T]
 	rules       *ruleRunner[T]
 	updateQueue *updateQueue[T]
+	proposer    *batchProposer
 
 	// Only the leader loop accesses these fields.
 	busyHeartbeatTicks       <-chan time.Time // for serveUntilLogHasRoom
@@ -62,7 +59,6 @@ type leader[T vec.Float] struct {
 
 	// These fields are shared with other goroutines.
 	finalDownloads finalDownloads
-	proposer       *batchProposer
 }
 
 // leaderLoop is what the components that propose entries need of the leader.
@@ -74,99 +70,6 @@ type leaderLoop[T vec.Float] interface {
 	proposeOrEndTerm(ctx context.Context, e replica.Entry) error
 	runOnLoop(ctx context.Context, do func())
 	sendNotifications(to *workerSession, notes protocol.Notes)
-}
-
-// termRetryDelay is the delay before a node that is still the raft leader restarts its leader loop.
-const termRetryDelay = 10 * time.Millisecond
-
-// watchLeadership runs the leader loop whenever raft elects this node.
-func (n *node[T]) watchLeadership(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-n.quorum.LeaderCh():
-		}
-		for n.quorum.IsLeader() && ctx.Err() == nil {
-			n.runLeaderTerm(ctx)
-			select { // avoid spinning: during a leadership transfer every attempt fails immediately
-			case <-ctx.Done():
-			case <-time.After(termRetryDelay):
-			}
-		}
-	}
-}
-
-// runLeaderTerm acts as leader until leadership is lost or an error occurs.
-func (n *node[T]) runLeaderTerm(ctx context.Context) {
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	watching.Go(func() {
-		select {
-		case <-n.quorum.LeaderCh():
-			stop(raft.ErrLeadershipLost)
-		case <-ctx.Done():
-		}
-	})
-	defer stop(nil)
-	term := n.quorum.Term()
-	if err := n.quorum.Barrier(); err != nil { // waits until all entries of earlier terms are applied
-		return
-	}
-	n.log.Info("became leader", zap.Uint64("term", term))
-	err := n.newLeader(term, stop).run(ctx)
-	if errors.Is(err, context.Canceled) { // a requested shutdown is not an error
-		err = nil
-	}
-	n.log.Info("no longer leader", zap.Uint64("term", term), zap.Error(err))
-}
-
-func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T] {
-	l := &leader[T]{
-		n: n, term: term, endTerm: stop, lastTickedWindowDeadline: -1,
-		failures:        failureTracker{excludedProcesses: map[uint32]string{}},
-		clientsToNotify: map[uint32]bool{},
-		updates:         make(chan *update, 64),
-		eventLoopCalls:  make(chan func(), 64),
-		wake:            make(chan struct{}, 1),
-		proposer:        newBatchProposer(n.quorum.Propose),
-	}
-	l.sessions = newSessionTable(&n.cfg, n.log)
-	if n.cfg.Run.Aggregate.Secure {
-		l.groups = &groupTable[T]{
-			cfg: &n.cfg, log: n.log, alarms: n.alarms, rateLimiter: n.rateLimiter, sessions: l.sessions, failures: &l.failures,
-			clientsToNotify: l.clientsToNotify, members: map[uint32]*groupMember{}, heldBases: map[uint32]*ledger.Version[T]{},
-		}
-	}
-	l.observer = &machineObserver[T]{
-		cfg: &n.cfg, log: n.log, alarms: n.alarms, monitor: n.monitor, sessions: l.sessions, stateLocked: n.stateLocked,
-		toRunTimeLocked: l.toRunTimeLocked, queueEntry: func(e replica.Entry) { l.pendingEntries = append(l.pendingEntries, e) },
-		clockOffsets: map[workerProcessKey]*clockOffset{},
-	}
-	l.evaluator = &evaluator[T]{
-		cfg: &n.cfg, problem: n.problem, loop: l, endTerm: stop, statusView: &n.statusView,
-		readParameters: func(v *ledger.Version[T]) ([]T, error) { return n.downloads.versions.readParameters(v) },
-		mu:             &n.mu, queue: &n.evalQueue, releaseLocked: n.releaseEvaluatedLocked,
-	}
-	l.tasks = &taskScheduler[T]{
-		cfg: &n.cfg, log: n.log, loop: l, sessions: l.sessions, proposer: l.proposer, evaluator: l.evaluator, rateLimiter: n.rateLimiter,
-		mu: &n.mu, signedVersionLocked: n.signedVersionLocked, publish: n.publish, stopNode: n.cancelWithError,
-		taskTimeByWorker: map[string]time.Duration{}, revokedTasksByWorker: map[string]int{}, timeout: initialTaskTimeout,
-	}
-	l.rules = &ruleRunner[T]{
-		cfg: &n.cfg, log: n.log, loop: l, proposer: l.proposer, endTerm: stop, mu: &n.mu, stateLocked: n.stateLocked,
-		windowSealed: make(chan struct{}, 1),
-	}
-	l.updateQueue = &updateQueue[T]{
-		cfg: &n.cfg, log: n.log, counters: n.counters, alarms: n.alarms, rateLimiter: n.rateLimiter, spiller: n.spiller,
-		sessions: l.sessions, proposer: l.proposer, loop: l, modelBytes: n.modelBytes,
-		mu: &n.mu, signedVersionLocked: n.signedVersionLocked, maySumLocked: func() bool { return n.hasMemoryForSums },
-		recordsFrames: n.logRecorder != nil, bufferQuota: newBufferQuota(n.modelBytes()), earlyUpdates: map[clientRound]*update{},
-		proposedRoundByClient: map[uint32]uint64{}, assignmentLatencyNanos: map[uint32]int64{},
-	}
-	return l
 }
 
 // run initialises the term, subscribes to workers' messages, and runs the leader loop until ctx is

@@ -78,18 +78,6 @@ func (t *groupTable[T]) releaseBasesLocked(s *replica.State[T]) {
 	}
 }
 
-// findGroupBaseLocked returns a version that this node holds for a group's round, or nil.
-func (n *node[T]) findGroupBaseLocked(number uint64) *ledger.Version[T] {
-	if l := n.leader.Load(); l != nil && l.groups != nil {
-		for _, v := range l.groups.heldBases {
-			if v.Number == number {
-				return v
-			}
-		}
-	}
-	return nil
-}
-
 // newNoteLocked returns the notification for the member of g with the given index.
 func (t *groupTable[T]) newNoteLocked(s *replica.State[T], g *group[T], index int) protocol.Note {
 	note := s.Note(g.client)

@@ -235,14 +235,6 @@ func (n *node[T]) newState(rows replica.Rows) (*replica.State[T], error) {
 // stateLocked returns the replicated state. Components must not keep it: a snapshot replaces it.
 func (n *node[T]) stateLocked() *replica.State[T] { return n.state }
 
-// findSessions returns the leader's sessions, or nil if this node is not the leader.
-func (n *node[T]) findSessions() *sessionTable {
-	if l := n.leader.Load(); l != nil {
-		return l.sessions
-	}
-	return nil
-}
-
 func (n *node[T]) quorumConfig() quorum.Config {
 	c := &n.cfg
 	return quorum.Config{

@@ -1,12 +1,16 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"weir/problem/program"
 	"weir/protocol"
 	"weir/replica"
+	"weir/trainer"
 )
 
 // notifyWorkers notifies workers of the decisions applied since the last call: it sends the state
@@ -51,29 +55,6 @@ func (l *leader[T]) sendClientState(client uint32) {
 
 func (l *leader[T]) sendNotifications(to *workerSession, notes protocol.Notes) {
 	l.n.publish(l.subjects.Worker(to.name, to.process), protocol.Encode(notes))
-}
-
-// newHeartbeatLocked builds the leader's heartbeat message.
-func (n *node[T]) newHeartbeatLocked(term uint64) protocol.Beat {
-	b := protocol.Beat{
-		Evaluating: n.needsFinalEvaluationLocked(), Newest: n.signedVersionLocked(), Run: n.state.Genesis.Run, Node: n.cfg.Node, Term: term,
-		Stopped: n.state.Ledger.Stopped(), Listening: !n.nameIsUnique, Parts: true,
-		RunRules: &n.state.Genesis.Rules, Evaluated: n.state.Journal.Evaluated,
-	}
-	if l := n.leader.Load(); l != nil && b.Stopped != "" && l.finalDownloads.arePending.Load() {
-		b.Evaluating = true
-	}
-	if best, ok := n.state.Best(); ok {
-		b.Best = best.Version + 1
-	}
-	return b
-}
-
-// needsFinalEvaluationLocked reports whether the run has stopped and a worker still has to evaluate
-// the final model.
-func (n *node[T]) needsFinalEvaluationLocked() bool {
-	return n.leader.Load() != nil && n.problem == nil && n.state.Ledger.Stopped() != "" &&
-		!n.evalQueue.isEvaluatedLocked(n.state.Model.Newest().Number)
 }
 
 // maxSkippedHeartbeats is the number of heartbeats skipped between two that are sent, once all
@@ -121,4 +102,33 @@ func (l *leader[T]) serveUntilLogHasRoom(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// finalDownloads keeps a stopped run open for the workers whose trainers get the final model.
+type finalDownloads struct {
+	arePending atomic.Bool   // read by other goroutines
+	deadline   time.Duration // by the lease clock; 0 while the run goes on
+}
+
+// updateFinalDownloads finds out whether a worker still lacks the final model.
+func (l *leader[T]) updateFinalDownloads() {
+	p, isProgram := l.n.cfg.Run.Problem.Config.(program.Config)
+	if !isProgram {
+		return
+	}
+	d := &l.finalDownloads
+	var isStopped bool
+	l.withLockedState(func(s *replica.State[T]) { isStopped = s.Ledger.Stopped() != "" })
+	if isStopped && d.deadline == 0 {
+		d.deadline = l.sessions.leaseClock.now + cmp.Or(time.Duration(p.ExitTimeout), trainer.DefaultExitTimeout)
+	}
+	arePending := false
+	for _, w := range l.sessions.workers {
+		isUnknown := p.Isolate && w.problemDigest == "" // the worker has not reached this leader yet
+		arePending = arePending || (w.lacksFinalModel || isUnknown) && !w.leftGracefully
+	}
+	arePending = arePending && (!isStopped || l.sessions.leaseClock.now < d.deadline)
+	if d.arePending.Swap(arePending) && !arePending && isStopped {
+		l.mustAnnounceStop = true
+	}
 }
