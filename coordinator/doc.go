@@ -10,22 +10,29 @@
 //
 // # Leader and followers
 //
-// The leader (leader.go) receives updates from NATS frame by frame (leader_ingest.go) and verifies each
-// frame. It proposes an update to raft once all frames have arrived. A single goroutine timestamps
-// and proposes all entries.
+// The leader (leader.go) receives updates from NATS frame by frame (leader_ingest.go) and verifies
+// each frame. It proposes an update to raft once all frames have arrived. A single goroutine
+// timestamps and proposes all entries.
 //
 // The leader notifies workers of a decision only after applying the entry, so never before a
 // majority has stored it. The leader's knowledge of workers is not replicated: the next leader
 // rebuilds it from the log and from the workers' heartbeats (protocol.Hello).
 //
-// Every node applies the log (node_apply.go), serves model downloads (node_downloads.go), takes copy-on-write
-// snapshots (node_snapshots.go), computes model digests (node_digests.go), and reports its status over HTTP:
-// node_status.go collects the values, and package web renders them.
+// Every node applies the log (node_apply.go), serves model downloads (node_downloads.go), takes
+// copy-on-write snapshots (node_snapshots.go), computes model digests (node_digests.go), and
+// reports its status over HTTP: node_status.go collects the values, and package web renders them.
+//
+// # Components
+//
+// The types node and leader connect components, each of which owns its state and its methods
+// (docs/architecture.md#components). A component gets values, other components, functions or a small
+// interface, but never its owner. One that reads the replicated state gets node.mu with it.
 //
 // # Memory
 //
-// A node checks its machine once the model's size is known (node_memory.go). With a large model it keeps
-// only its state and one update in memory, and everything else in temporary files (node_spill.go).
+// A node checks its machine once the model's size is known (node_memory.go). With a large model it
+// keeps only its state and one update in memory, and everything else in temporary files
+// (node_spill.go).
 //
 // # Concurrency
 //
@@ -56,9 +63,9 @@
 // run time follows the configured durations and a cluster makes the same decisions as the simulator
 // (leader_updates.go). Package agreement knows the exceptions.
 //
-// The run record also stores each machine's wall-clock offset (leader_observer.go), to correlate the
-// run with other programs' logs. A heartbeat and its reply bound the offset to an interval, without
-// NTP's assumption of symmetric delays.
+// The run record also stores each machine's wall-clock offset (leader_observer.go), to correlate
+// the run with other programs' logs. A heartbeat and its reply bound the offset to an interval,
+// without NTP's assumption of symmetric delays.
 //
 // # Membership
 //

@@ -49,7 +49,8 @@ func TestServesTheVersionToEvaluate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, _ := l.n.downloads.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, Version: v.Number})); !bytes.Equal(got, want) {
+	got, _ := l.n.downloads.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, Version: v.Number}))
+	if !bytes.Equal(got, want) {
 		t.Errorf("version %d: %d bytes, want %d", v.Number, len(got), len(want))
 	}
 }

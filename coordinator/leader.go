@@ -15,9 +15,9 @@ import (
 )
 
 // leader holds a node's state for one term as leader. It receives heartbeats and updates from
-// workers (leader_workers.go, leader_updates.go), proposes log entries (leader_proposer.go), and notifies workers of
-// the ledger's decisions (leader_notifications.go). This state is not replicated: a new leader rebuilds it
-// from the log and the workers' heartbeats.
+// workers (leader_workers.go, leader_updates.go), proposes log entries (leader_proposer.go), and
+// notifies workers of the ledger's decisions (leader_notifications.go). This state is not
+// replicated: a new leader rebuilds it from the log and the workers' heartbeats.
 //
 // A single goroutine, the leader loop, timestamps and proposes all entries, so that timestamps in
 // the log never decrease.
@@ -38,8 +38,8 @@ type leader[T vec.Float] struct {
 	proposer    *batchProposer
 
 	// Only the leader loop accesses these fields.
-	busyHeartbeatTicks       <-chan time.Time // for serveUntilLogHasRoom
 	skippedHeartbeats        int              // heartbeats skipped since the last one was sent
+	busyHeartbeatTicks       <-chan time.Time // for serveUntilLogHasRoom
 	failures                 failureTracker
 	clientsToNotify          map[uint32]bool // clients whose worker needs a notification
 	memoryEpoch              uint32          // feedback epoch of the update memory; see notifyMemoryResetLocked
@@ -57,8 +57,7 @@ type leader[T vec.Float] struct {
 	eventLoopCalls chan func()
 	wake           chan struct{} // signals a new pending event or a completed batch
 
-	// These fields are shared with other goroutines.
-	finalDownloads finalDownloads
+	finalDownloads finalDownloads // shared with other goroutines
 }
 
 // leaderLoop is what the components that propose entries need of the leader.

@@ -90,7 +90,7 @@ func (l *leader[T]) checkOversizedLocked(client uint32, why ledger.Reason) {
 	case roster.Excluded:
 		l.n.alarms.SetOversizedAlarm(client, host.name, refused, true)
 		l.failures.excludedProcesses[client] = host.process
-		l.sessions.departedClients = append(l.sessions.departedClients, clientLastSeen{client: client, windowCount: l.n.state.Ledger.Mark()})
+		l.sessions.scheduleDeparture(clientLastSeen{client: client, windowCount: l.n.state.Ledger.Mark()})
 		l.n.log.Error("excluding a client whose updates keep exceeding aggregate.max_norm; restart its worker to readmit it",
 			zap.Uint32("client", client), zap.String("worker", host.name), zap.Int("refused", refused))
 	}
@@ -117,8 +117,9 @@ func (l *leader[T]) recordExhaustedClientsLocked(s *replica.State[T], w *workerS
 			continue
 		}
 		w.exhaustedClients = append(w.exhaustedClients, id)
-		if s.Ledger.Standing(id).Present && l.sessions.clientHosts.get(id) == nil && !l.sessions.reconnectGracePeriodOver { // it told an earlier leader
-			l.sessions.departedClients = append(l.sessions.departedClients, clientLastSeen{id, l.sessions.windowCountAtTermStart, true})
+		isUnhosted := l.sessions.clientHosts.get(id) == nil && !l.sessions.reconnectGracePeriodOver
+		if s.Ledger.Standing(id).Present && isUnhosted { // it told an earlier leader
+			l.sessions.scheduleDeparture(clientLastSeen{id, l.sessions.windowCountAtTermStart, true})
 		}
 	}
 	slices.Sort(w.exhaustedClients)

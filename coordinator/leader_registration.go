@@ -22,7 +22,8 @@ func (l *leader[T]) registerClients(ctx context.Context) error {
 	if l.groups != nil {
 		return l.registerGroups(ctx)
 	}
-	if len(l.sessions.joiningClients) == 0 && l.startProposed { // an earlier leader may have registered all clients without starting the run
+	// An earlier leader may have registered all clients without starting the run.
+	if len(l.sessions.joiningClients) == 0 && l.startProposed {
 		return nil
 	}
 	n.mu.Lock()

@@ -139,6 +139,11 @@ func (t *sessionTable) endSession(w *workerSession) {
 	w.lastHeartbeat, w.leftGracefully = t.leaseClock.now-protocol.Lease, true
 }
 
+// scheduleDeparture makes a client leave the run at the next lease check.
+func (t *sessionTable) scheduleDeparture(c clientLastSeen) {
+	t.departedClients = append(t.departedClients, c)
+}
+
 // isLeaseExpired reports whether w has sent no heartbeat for a whole lease period.
 func (t *sessionTable) isLeaseExpired(w *workerSession) bool {
 	return t.leaseClock.now-w.lastHeartbeat >= protocol.Lease
@@ -153,7 +158,9 @@ func (t *sessionTable) isUnresponsive(w *workerSession) bool {
 // term. Each session gets a fresh lease.
 func (t *sessionTable) restoreSessionsLocked(holders map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(holders)) {
-		t.workers[name] = &workerSession{name: name, process: holders[name], windowCountAtHeartbeat: t.windowCountAtTermStart, isRestored: true}
+		t.workers[name] = &workerSession{
+			name: name, process: holders[name], windowCountAtHeartbeat: t.windowCountAtTermStart, isRestored: true,
+		}
 	}
 }
 
@@ -202,7 +209,7 @@ func (t *sessionTable) dropUnhostedClients(w *workerSession, h *protocol.Hello) 
 		if h.Covers(client) && !hosted[client] && t.clientHosts.get(client) == w {
 			t.clientHosts.set(client, nil)
 			delete(t.joiningClients, client)
-			t.departedClients = append(t.departedClients, clientLastSeen{client, w.windowCountAtHeartbeat, slices.Contains(h.Exhausted, client)})
+			t.scheduleDeparture(clientLastSeen{client, w.windowCountAtHeartbeat, slices.Contains(h.Exhausted, client)})
 		}
 	}
 }

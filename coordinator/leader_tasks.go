@@ -98,7 +98,8 @@ func (t *taskScheduler[T]) updateWorkersReconnectedLocked(s *replica.State[T]) b
 		}
 		for i := range uint32(s.Ledger.Clients()) {
 			// A worker hosts its clients from its first heartbeat on, but gets tasks only once its join is in the log.
-			if host := t.sessions.clientHosts.get(i); s.Ledger.Standing(s.FindContributor(i)).Present && (host == nil || len(host.clients) == 0) {
+			host := t.sessions.clientHosts.get(i)
+			if s.Ledger.Standing(s.FindContributor(i)).Present && (host == nil || len(host.clients) == 0) {
 				return false
 			}
 		}
@@ -269,7 +270,7 @@ func (t *taskScheduler[T]) mergeEvaluationResults(ctx context.Context) error {
 			return nil
 		}
 		if t.cfg.Run.Evaluate.By != "clients" { // a central evaluation has a single assignee
-			return t.finishEvaluationTask(ctx, r.Metrics, r.Counts, nil)
+			return t.finishEvaluation(ctx, r.Metrics, r.Counts, nil)
 		}
 		for i, samples := range r.Samples {
 			sum.Add(r.Metrics[i:i+1], samples)
@@ -284,11 +285,11 @@ func (t *taskScheduler[T]) mergeEvaluationResults(ctx context.Context) error {
 	if isComplete {
 		counts = problem.PoolCounts(perClient)
 	}
-	return t.finishEvaluationTask(ctx, sum.Mean(), counts, perClient)
+	return t.finishEvaluation(ctx, sum.Mean(), counts, perClient)
 }
 
-// finishEvaluationTask clears the evaluation task and proposes its results.
-func (t *taskScheduler[T]) finishEvaluationTask(ctx context.Context, m problem.Metrics, counts *classify.Counts, clients []problem.Own) error {
+// finishEvaluation clears the evaluation task and proposes its results.
+func (t *taskScheduler[T]) finishEvaluation(ctx context.Context, m problem.Metrics, counts *classify.Counts, clients []problem.Own) error {
 	t.Task, t.assignees = protocol.Task{}, nil
 	return t.evaluator.propose(ctx, m, counts, clients)
 }

@@ -15,7 +15,7 @@ import (
 	"weir/replica"
 )
 
-// recordingLoop is a leaderLoop that runs calls at once, and keeps what is proposed and whom it notifies.
+// recordingLoop is a leaderLoop that runs calls at once, and keeps its proposals and notifications.
 type recordingLoop struct {
 	state    *replica.State[float32]
 	proposed []replica.Entry
@@ -40,7 +40,7 @@ func (l *recordingLoop) sendNotifications(to *workerSession, _ protocol.Notes) {
 	l.notified = append(l.notified, to.name)
 }
 
-// A task goes to one worker, and to another after a timeout. The first worker's result then comes too late.
+// A task goes to one worker, and to another after a timeout. The first one's result is then refused.
 func TestTaskSchedulerReassignsATaskThatTimesOut(t *testing.T) {
 	cfg := &Config{Run: loadConfig(t, fuzzedRun)}
 	s, err := replica.New[float32](cfg.Run, nil)

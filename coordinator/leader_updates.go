@@ -18,8 +18,8 @@ import (
 	"weir/vec"
 )
 
-// updateQueue holds complete updates until it proposes them, alone or as a sum (leader_preaggregate.go). Only
-// the leader loop uses it, except for bufferQuota.
+// updateQueue holds complete updates until it proposes them, alone or as a sum
+// (leader_preaggregate.go). Only the leader loop uses it, except for bufferQuota.
 type updateQueue[T vec.Float] struct {
 	cfg           *Config
 	log           *zap.Logger

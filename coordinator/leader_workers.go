@@ -186,7 +186,8 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	if returned && !h.Leaving {
 		for _, client := range w.clients {
 			if state.Ledger.Standing(client).Present {
-				l.sessions.returnedClients = append(l.sessions.returnedClients, clientLastSeen{client: client, windowCount: w.windowCountAtHeartbeat})
+				seen := clientLastSeen{client: client, windowCount: w.windowCountAtHeartbeat}
+				l.sessions.returnedClients = append(l.sessions.returnedClients, seen)
 			}
 		}
 	}

@@ -101,7 +101,7 @@ type node[T vec.Float] struct {
 	fatalErr            error                   // why the node can no longer apply the log; nil if it can
 	raftStarted         chan struct{}           // closed once raft has started
 	runFinished         chan struct{}           // closed once the run has finished
-	finishOnce          sync.Once               // closes done
+	finishOnce          sync.Once               // closes runFinished
 	genesisApplied      chan struct{}           // closed once the genesis entry, which holds the run's id, is applied
 	cancelWithError     context.CancelCauseFunc // shuts the node down with an error
 	noiseRequests       chan struct{}           // wakes the goroutine that draws noise ahead

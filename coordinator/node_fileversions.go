@@ -104,8 +104,8 @@ func (s *fileVersions[T]) readValues(v *ledger.Version[T], dst []T, lo int) erro
 	return nil
 }
 
-// A node that spills (node_spill.go) keeps no encoded download in memory. It encodes each piece of a
-// full model from the version itself, and reads deltas from files. Other nodes serve large models
+// A node that spills (node_spill.go) keeps no encoded download in memory. It encodes each piece of
+// a full model from the version itself, and reads deltas from files. Other nodes serve large models
 // in the same way (node_versionstore.go).
 
 // downloadSource produces the bytes of a download on request. The caller of its methods must hold

@@ -61,6 +61,7 @@ func (n *node[T]) runLeaderTerm(ctx context.Context) {
 	n.log.Info("no longer leader", zap.Uint64("term", term), zap.Error(err))
 }
 
+// newLeader returns the leader of one term with its components. stop ends the term.
 func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T] {
 	l := &leader[T]{
 		n: n, term: term, endTerm: stop, lastTickedWindowDeadline: -1,
@@ -85,8 +86,8 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 	}
 	l.evaluator = &evaluator[T]{
 		cfg: &n.cfg, problem: n.problem, loop: l, endTerm: stop, statusView: &n.statusView,
+		mu: &n.mu, queue: &n.evalQueue, releaseLocked: n.releaseEvaluatedLocked,
 		readParameters: func(v *ledger.Version[T]) ([]T, error) { return n.downloads.versions.readParameters(v) },
-		mu:             &n.mu, queue: &n.evalQueue, releaseLocked: n.releaseEvaluatedLocked,
 	}
 	l.tasks = &taskScheduler[T]{
 		cfg: &n.cfg, log: n.log, loop: l, sessions: l.sessions, proposer: l.proposer, evaluator: l.evaluator, rateLimiter: n.rateLimiter,

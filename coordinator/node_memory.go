@@ -15,8 +15,9 @@ import (
 	"weir/outer"
 )
 
-// A node spills (node_spill.go) if the model is large, or if the machine lacks the memory to do without.
-// Smaller models stay in memory, where snapshots do not stop the run. See docs/benchmarks.md#memory.
+// A node spills (node_spill.go) if the model is large, or if the machine lacks the memory to do
+// without. Smaller models stay in memory, where snapshots do not stop the run. See
+// docs/benchmarks.md#memory.
 const (
 	maxInMemoryModelBytes = 128 << 20
 	minSpilledModelBytes  = 8 << 20 // below this size, spilling saves less than the program itself takes

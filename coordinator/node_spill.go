@@ -15,8 +15,8 @@ import (
 // memory, and spills everything else to temporary files:
 //
 //   - updates while they arrive and wait for the log (leader_updatebuffer.go),
-//   - versions that are still downloaded or evaluated after a commit has replaced them (node_fileversions.go),
-//   - the deltas of compressed versions (node_fileversions.go).
+//   - versions that are still downloaded or evaluated after a commit has replaced them,
+//   - the deltas of compressed versions (both in node_fileversions.go).
 //
 // The node also makes no copy for a snapshot or a digest: applying the log waits until they are
 // done. Its memory therefore does not grow with the number of workers. Spilling changes no result,

@@ -7,6 +7,7 @@ import (
 	"encoding/gob"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"maps"
@@ -31,8 +32,8 @@ import (
 
 // A checkpoint file begins with a line that names its format. Gob encodings of the checkpoint
 // struct, each flight and each pipeline follow. The vectors come last: the base versions, the
-// length-prefixed feedback memories and client states, and the model snapshot up to the checksum
-// (checksum.go). With this layout, writing and reading copy at most one vector at a time.
+// length-prefixed feedback memories and client states, and the model snapshot up to the checksum.
+// With this layout, writing and reading copy at most one vector at a time.
 
 // checkpointFormat is the format number for a run with ledger.FirstRules. Later semantics versions
 // (ledger.Rules) add their number to it, so that older builds reject the file. Every change to the
@@ -102,9 +103,10 @@ func (s savedFlight[T]) withEncodedUpdate() savedFlight[T] {
 func (r *run[T]) captureCheckpoint() *checkpoint[T] {
 	c := &checkpoint[T]{
 		Config: r.config.Shared(), Ledger: r.replica.Ledger.AppendSnapshot(nil),
-		Now: r.timeline.now, Wall: r.priorWallTime + time.Since(r.startTime), Events: r.timeline.events, Tally: r.counters, Journal: r.replica.Journal,
+		Now: r.timeline.now, Wall: r.priorWallTime + time.Since(r.startTime), Events: r.timeline.events,
+		Tally: r.counters, Journal: r.replica.Journal, StartDigest: r.replica.Problem.StartDigest,
 		Failures: r.roster.Failures, Combine: r.replica.Combining, Held: r.links.downloadedVersions, Newest: r.modelDirection,
-		Measured: r.clients.clientStatesAtEvaluation, Validated: r.clients.clientStatesAtEvaluation != nil, StartDigest: r.replica.Problem.StartDigest,
+		Measured: r.clients.clientStatesAtEvaluation, Validated: r.clients.clientStatesAtEvaluation != nil,
 		Toward: map[uint64]selection.Direction[T]{}, bases: map[uint64][]T{},
 	}
 	for i, s := range r.clients.clientStates {
@@ -383,4 +385,48 @@ func (r *run[T]) restore(fromScratch bool) error {
 	}
 	r.retainCheckpointStates()
 	return r.replica.Journal.Record(r.opt.Rows)
+}
+
+// With semantics.CheckpointChecksum, a checkpoint ends with the CRC-32C of all bytes before it.
+
+var checksumTable = crc32.MakeTable(crc32.Castagnoli)
+
+var errDamagedCheckpoint = errors.New("it is damaged, or ends too soon: restore it from a copy, or start a new run from the folder's config.yaml")
+
+// writeWithChecksum writes what encode writes, and its checksum.
+func writeWithChecksum(out io.Writer, encode func(io.Writer) error) error {
+	sum := crc32.New(checksumTable)
+	if err := encode(io.MultiWriter(out, sum)); err != nil {
+		return err
+	}
+	_, err := out.Write(sum.Sum(nil))
+	return err
+}
+
+// verifyChecksum checks a whole file before any of it is decoded, and returns the bytes between its
+// header and its checksum. A file with only the header has no checksum.
+func verifyChecksum(file *os.File, headerBytes int64) (io.Reader, error) {
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if info.Size() == headerBytes {
+		return io.NewSectionReader(file, headerBytes, 0), nil
+	}
+	end := info.Size() - crc32.Size
+	if end <= headerBytes {
+		return nil, errDamagedCheckpoint
+	}
+	sum := crc32.New(checksumTable)
+	var stored [crc32.Size]byte
+	if _, err := io.Copy(sum, io.NewSectionReader(file, 0, end)); err != nil {
+		return nil, err
+	}
+	if _, err := file.ReadAt(stored[:], end); err != nil {
+		return nil, err
+	}
+	if sum.Sum32() != binary.BigEndian.Uint32(stored[:]) {
+		return nil, errDamagedCheckpoint
+	}
+	return io.NewSectionReader(file, headerBytes, end-headerBytes), nil
 }

@@ -22,9 +22,9 @@
 //  6. admit     handleArrival: the ledger admits or refuses it; a full window makes a version
 //  7. evaluate  recordVersion: the version is evaluated and recorded while later rounds train
 //
-// A client can drop out at any step, and registers again when it returns.
-//
-// With local.pipeline clients start a round while earlier updates travel (run_pipelinedrounds.go).
+// A client can drop out at any step, and registers again when it returns. That is plainRounds. With
+// local.pipeline, newRun chooses pipelinedRounds, whose clients start a round while earlier updates
+// travel.
 //
 // # Memory
 //

@@ -67,7 +67,8 @@ func (r *pipelinedRounds[T]) handleEvent(e event) error {
 	}
 }
 
-// cancelRound does nothing: the ledger cancels no pipelined round, and handleEvent ignores excluded clients.
+// cancelRound does nothing: the ledger cancels no pipelined round, and handleEvent ignores the
+// events of excluded clients.
 func (*pipelinedRounds[T]) cancelRound(uint32) {}
 
 // hasRoundAssignedBefore is false, because pipelined rounds do not begin with an assignment.

@@ -112,7 +112,8 @@ func (r *plainRounds[T]) sendModel(f *flight[T]) {
 // time, for all of its clients.
 func (r *plainRounds[T]) awaitSharedDownload(f *flight[T]) {
 	s, worker := &r.counters.Shared, r.links.network.WorkerOf(f.client)
-	if !slices.ContainsFunc(s.Traffic.Flows, func(o fleet.Flow) bool { return !o.IsUpload && r.links.network.WorkerOf(o.Client) == worker }) {
+	isWorkerDownload := func(o fleet.Flow) bool { return !o.IsUpload && r.links.network.WorkerOf(o.Client) == worker }
+	if !slices.ContainsFunc(s.Traffic.Flows, isWorkerDownload) {
 		if f.downloadedBytes = r.links.recordDownload(worker, f.Base.Number); f.downloadedBytes == 0 {
 			r.startAfterSharedDownload(f)
 			return
@@ -325,7 +326,8 @@ func (r *plainRounds[T]) cancelRound(client uint32) {
 	if f == nil {
 		return
 	}
-	if i := slices.IndexFunc(r.timeline.events, func(e event) bool { return e.Client == client }); i >= 0 { // a client has at most one event
+	// A client has at most one event.
+	if i := slices.IndexFunc(r.timeline.events, func(e event) bool { return e.Client == client }); i >= 0 {
 		r.timeline.events.remove(i)
 	} else {
 		r.links.cancelTransfer(client)

@@ -23,16 +23,16 @@ import (
 	"weir/vec"
 )
 
-// worker is a running worker. It connects its components, which have the files worker_*.go. The event
-// loop owns its fields.
+// worker is a running worker. It connects its components, which have the files worker_*.go. The
+// event loop owns its fields.
 type worker[T vec.Float] struct {
 	Config
 	trainerLog               *zap.Logger // for errors and warnings about the trainer program
 	problem                  problem.Problem[T]
 	codec                    *compress.Codec[T]
 	requiresExactBaseVersion bool // with clients.durations, a round starts from exactly its assigned base version
-
-	folder folderInfo
+	folder                   folderInfo
+	takesTurns               bool // see hasTwoVectors
 
 	clients            []*hostedClient[T] // sorted by ID
 	clientsByID        map[uint32]*hostedClient[T]
@@ -44,22 +44,20 @@ type worker[T vec.Float] struct {
 	finished           bool      // the run has stopped, and all outcomes are known or no longer awaited
 	frozenWarning      sync.Once
 
-	takesTurns bool // see hasTwoVectors
-	stateStore *stateStore
-
 	pool               trainingPool[T]
-	inbox              chan any // protocol.Beat, protocol.Notes
-	warnedSlowDownload bool     // the warning that a client waits long for a model was logged
+	inbox              chan any  // protocol.Beat, protocol.Notes
+	warnedSlowDownload bool      // the warning that a client waits long for a model was logged
+	outcomeDeadline    time.Time // when the worker stops waiting for the last outcomes of a stopped run
+	failures           client.Failures
 
-	outcomeDeadline time.Time // when the worker stops waiting for the last outcomes of a stopped run
-	failures        client.Failures
-
+	// The components.
 	wakeups    wakeupQueue[T]
 	leader     leaderView
 	identity   runIdentity
 	emulator   emulator[T]
 	heartbeats heartbeater
 	sender     sender[T]
+	stateStore *stateStore
 	drain      drain[T]
 	tasks      taskRunner[T]
 

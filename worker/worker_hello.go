@@ -53,8 +53,8 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 		w.heartbeats.nextClientID = 0
 	}
 	hello := protocol.Hello{
-		Newest: w.leader.newestKnownVersion, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:], Clock: w.heartbeats.clockSample,
-		Leaving: leaving, Problem: w.identity.problemDigest, OwnSizes: w.identity.reportsOwnDatasetSizes,
+		Newest: w.leader.newestKnownVersion, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:],
+		Clock: w.heartbeats.clockSample, Leaving: leaving, Problem: w.identity.problemDigest, OwnSizes: w.identity.reportsOwnDatasetSizes,
 		From: w.heartbeats.nextClientID, Step: w.fastestStepNanos(),
 		Rules: ledger.NewestRules, LacksFinalModel: w.lacksFinalModel(), Group: w.describeGroupMember(),
 	}

@@ -61,7 +61,8 @@ func (r *runIdentity) declareOwnDatasetSizes(s *protocol.Sync) bool {
 // explainRefusal returns why the leader refused the worker, with the first difference it can find.
 func (r *runIdentity) explainRefusal(s *protocol.Sync) string {
 	if s.Config != "" {
-		if _, err := r.cfg.Run.Inherit([]byte(s.Config), r.cfg.Run.Rules()); err != nil { // the error names a key that the worker's config sets
+		// The error names a key that the worker's config sets.
+		if _, err := r.cfg.Run.Inherit([]byte(s.Config), r.cfg.Run.Rules()); err != nil {
 			return s.Refused + ": " + err.Error()
 		}
 		if differs := config.Differences([]byte(s.Config), []byte(r.configYAML)); len(differs) > 0 {

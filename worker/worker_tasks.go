@@ -133,7 +133,8 @@ func (r *taskRunner[T]) isEvaluatingOtherVersion() bool {
 
 // releaseInitialModel recycles the initial model's vector once the run has that model.
 func (r *taskRunner[T]) releaseInitialModel() {
-	runHasModel := r.models.newest != nil || r.downloader.neededPlusOne > 0 && r.cfg.Run.Local.Pipeline == 0 // a pipeline prefetches version 0
+	// A pipeline prefetches version 0.
+	runHasModel := r.models.newest != nil || r.downloader.neededPlusOne > 0 && r.cfg.Run.Local.Pipeline == 0
 	if runHasModel && r.initialModel != nil && !r.running.Describe {
 		r.models.vectors.put(r.initialModel.x)
 		r.initialModel = nil
