@@ -54,7 +54,7 @@ func (e *emulator[T]) delayUpdate(c *hostedClient[T], r *activeRound[T], t *roun
 // extendRoundForEmulation extends a round to the duration that it would have on the emulated
 // machine.
 func (e *emulator[T]) extendRoundForEmulation(c *hostedClient[T], until time.Time) {
-	if late := time.Now().Sub(until); late > 0 && !e.warnedSlowMachine {
+	if late := time.Since(until); late > 0 && !e.warnedSlowMachine {
 		e.warnedSlowMachine = true
 		e.cfg.Log.Warn("this machine is slower than the one that clients.speed describes", zap.Uint32("client", c.id), zap.Duration("by", late))
 	}

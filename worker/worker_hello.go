@@ -61,7 +61,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 	if w.joinedAt.IsZero() {
 		hello.Config, hello.Build = w.identity.configDigest, build.Version()
 	} else {
-		hello.Joined = int64(time.Now().Sub(w.joinedAt))
+		hello.Joined = int64(time.Since(w.joinedAt))
 	}
 	first, _ := slices.BinarySearchFunc(w.clients, w.heartbeats.nextClientID, func(c *hostedClient[T], id uint32) int {
 		return cmp.Compare(c.id, id)
@@ -104,7 +104,7 @@ func (w *worker[T]) fastestStepNanos() (fastest float64) {
 func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	w.heartbeats.cancelInFlight()
 	w.heartbeats.cancelInFlight = nil
-	w.heartbeats.roundTripTime += (time.Now().Sub(g.sentAt) - w.heartbeats.roundTripTime) / 4
+	w.heartbeats.roundTripTime += (time.Since(g.sentAt) - w.heartbeats.roundTripTime) / 4
 	defer func() { w.wakeups.wakeLoopAt(w.heartbeats.nextAt) }()
 	switch {
 	case errors.Is(g.err, transport.ErrClosed):

@@ -57,7 +57,7 @@ func (l *leaderView) bindToRun(b protocol.Beat) (bool, error) {
 		return true, nil
 	case l.subjects == l.cfg.Subjects.WithRun(b.Run):
 		return true, nil
-	case b.Listening || time.Now().Sub(l.lastContact) < protocol.Lease:
+	case b.Listening || time.Since(l.lastContact) < protocol.Lease:
 		return false, nil
 	}
 	return false, fmt.Errorf(

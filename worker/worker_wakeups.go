@@ -35,10 +35,12 @@ func (q *wakeupQueue[T]) wakeClientAt(c *hostedClient[T], t time.Time) {
 // for the next wakeup and returns nil.
 func (q *wakeupQueue[T]) takeDueClient(now time.Time) *hostedClient[T] {
 	for len(q.heap) > 0 && !now.Before(q.heap[0].at) {
-		if a := heap.Pop(&q.heap).(wakeup[T]); a.client.wakeAt == a.at { // otherwise the wakeup was moved earlier
-			a.client.wakeAt = time.Time{}
-			return a.client
+		a := heap.Pop(&q.heap).(wakeup[T])
+		if a.client.wakeAt != a.at { // a stale entry: the wakeup was moved earlier
+			continue
 		}
+		a.client.wakeAt = time.Time{}
+		return a.client
 	}
 	if len(q.heap) > 0 {
 		q.wakeLoopAt(q.heap[0].at)
