@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,6 +23,7 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/coordinator/web"
+	"weir/internal/suite"
 	"weir/keys"
 	"weir/problem"
 	"weir/problem/none"
@@ -56,18 +56,15 @@ stop: {versions: 100000000}
 `
 
 // One worker has good keys and does its worst. The others' updates go on being committed, no node
-// grows without bound, and it speaks for nobody but its own clients. WEIR_ATTACK=4s makes each
-// attack by itself for as long, and prints how the others fare, against the time before and after
+// grows without bound, and it speaks for nobody but its own clients. The full form makes each
+// attack by itself for longer, and prints how the others fare, against the time before and after
 // it.
 func TestAttacks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: starts a cluster")
-	}
 	s := besiege(t, besieged, 6)
-	if length, err := time.ParseDuration(os.Getenv("WEIR_ATTACK")); err == nil {
+	if suite.IsFull() {
 		aside(t)
 		for _, a := range slices.Concat(masquerades, floods) {
-			s.suffer(a.name, length, a.make)
+			s.suffer(a.name, fullAttackDuration, a.make)
 		}
 	} else {
 		for name, all := range map[string][]attack{"all masquerades": masquerades, "all floods": floods} {
@@ -85,20 +82,16 @@ func TestAttacks(t *testing.T) {
 }
 
 // A worker that begins updates and never ends them gets no more of a node's memory than its share,
-// and leaves the others theirs. With WEIR_ATTACK it takes all of its share, which slow machines may
+// and leaves the others theirs. In the full form it takes all of its share, which slow machines may
 // need minutes for.
 func TestWithheldUpdates(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: starts a cluster")
-	}
 	s := besiege(t, withheld, 204)
-	length, err := time.ParseDuration(os.Getenv("WEIR_ATTACK"))
-	if err != nil {
+	if !suite.IsFull() {
 		s.suffer("withheld updates", time.Second, (*mallory).withhold)
 		s.nothingTaken()
 		return
 	}
-	s.suffer("withheld updates", length, (*mallory).withhold)
+	s.suffer("withheld updates", fullAttackDuration, (*mallory).withhold)
 	size := s.under((*mallory).withhold, func(context.Context) {
 		s.await("mallory to be refused more memory", func() bool { return s.refused("busy") })
 	})
@@ -108,13 +101,11 @@ func TestWithheldUpdates(t *testing.T) {
 	s.nothingTaken()
 }
 
-// No flood costs a leader its place. WEIR_ATTACK_TRIES=20 tries each of the three that cost nodes
-// most as often, which takes about six minutes.
-func TestFloodsChangeNoLeader(t *testing.T) {
-	tries, err := strconv.Atoi(os.Getenv("WEIR_ATTACK_TRIES"))
-	if err != nil {
-		t.Skip("WEIR_ATTACK_TRIES says how often")
-	}
+// No flood costs a leader its place. It tries each of the three that cost nodes most twenty times,
+// which takes about six minutes.
+func TestFloodsChangeNoLeader_Full(t *testing.T) {
+	suite.Full(t)
+	tries := suite.Repeats(20, 20)
 	s := besiege(t, besieged, 6)
 	aside(t)
 	for _, a := range requests {
@@ -554,3 +545,5 @@ var bomb = func() string {
 	}
 	return text
 }()
+
+const fullAttackDuration = 4 * time.Second

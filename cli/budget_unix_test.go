@@ -4,12 +4,12 @@ package cli
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"weir/internal/faketrainer"
+	"weir/internal/suite"
 	"weir/record"
 )
 
@@ -24,11 +24,11 @@ func init() {
 }
 
 // An asynchronous run wants more versions than its clients have rounds for. A site's budget of epsilon
-// 2 pays for one such run. WEIR_PRIVACY=1 has a budget of 8 pay for 15 runs of 30 rounds instead.
+// 2 pays for one such run. The full form has a budget of 8 pay for 15 runs of 30 rounds instead.
 func TestASiteSpendsItsPrivacyBudget(t *testing.T) {
 	t.Parallel()
 	epsilon, runs, rounds := 2, 1, 3
-	if os.Getenv("WEIR_PRIVACY") != "" {
+	if suite.IsFull() {
 		epsilon, runs, rounds = 8, 15, 30
 	}
 	m := newTeam(t).found(1)

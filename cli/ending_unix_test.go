@@ -65,9 +65,6 @@ func TestScriptsEndWithTheFinalModel(t *testing.T) {
 		{"up", "stop.versions=2", "versions"},
 	} {
 		t.Run(c.command+" "+c.sets, func(t *testing.T) {
-			if c.command == "up" && testing.Short() {
-				t.Skip("-short: starts a cluster")
-			}
 			t.Parallel()
 			m := newTeam(t)
 			sites := writeEndingConfig(t, m)

@@ -2,21 +2,19 @@ package cli
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
+
+	"weir/internal/suite"
 )
 
 // The leader is killed, again and again, on disks that are slower and slower: another node leads
-// each time, and commits. WEIR_FAILOVERS=20 says how often; the test prints how long that took.
-func TestFailovers(t *testing.T) {
-	times, err := strconv.Atoi(os.Getenv("WEIR_FAILOVERS"))
-	if err != nil {
-		t.Skip("set WEIR_FAILOVERS to the number of leaders to kill")
-	}
+// each time, and commits. The test prints how long that took.
+func TestFailovers_Full(t *testing.T) {
+	suite.Full(t)
+	times := suite.Repeats(20, 20)
 	for _, slower := range []time.Duration{0, 40 * time.Millisecond, 100 * time.Millisecond, 200 * time.Millisecond} {
 		t.Run(fmt.Sprintf("%v a sync", slower), func(t *testing.T) {
 			m := newMachines(t)

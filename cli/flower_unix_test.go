@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/record"
 )
 
@@ -22,11 +23,9 @@ def train(weights, *args, train=train):
 `
 
 // A Flower app on three sites survives the loss of a server, and the restart of a site with all its processes.
-// python/tests/test_flower.py has the other tests of Flower apps.
-func TestFlowerAppSurvivesKillsOnAService(t *testing.T) {
-	if os.Getenv("WEIR_FLOWER_ALL") == "" {
-		t.Skip("WEIR_FLOWER_ALL=1 runs it; python3 must have weir and flwr")
-	}
+// python/tests/test_flower.py has the other tests of Flower apps. python3 must have weir and flwr.
+func TestFlowerAppSurvivesKillsOnAService_Full(t *testing.T) {
+	suite.Full(t)
 	m := newTeam(t).found(3)
 	m.join(fmt.Sprintf("{from: [ADA], programs: any, env: {PATH: %q, PYTHONPATH: %q}}", os.Getenv("PATH"), os.Getenv("PYTHONPATH")),
 		"north", "south", "west")

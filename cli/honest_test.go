@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"math"
-	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
 	"weir/config"
+	"weir/internal/suite"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
@@ -21,12 +20,9 @@ import (
 const honestUpdates = 300
 
 // The default norm bound refuses no honest update, in any shipped config or experiment.
-// WEIR_SEEDS=5 says with how many seeds.
-func TestHonestUpdatesAreNotTooLarge(t *testing.T) {
-	seeds, err := strconv.Atoi(os.Getenv("WEIR_SEEDS"))
-	if err != nil {
-		t.Skip("set WEIR_SEEDS to the number of seeds, and WEIR_DATA to the data sets")
-	}
+func TestHonestUpdatesAreNotTooLarge_Full(t *testing.T) {
+	suite.Full(t)
+	seeds := suite.Repeats(1, 1)
 	var files []string
 	for _, pattern := range []string{"../configs/*.yaml", "../configs/experiments/*.yaml"} {
 		found, err := filepath.Glob(pattern)
@@ -69,7 +65,7 @@ func honest(t *testing.T, cfg config.Config) *beginning {
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
 	b := &beginning{end: end}
-	if _, err := simulate.Run(ctx, cfg, simulate.Options{Machine: problem.Machine{Data: os.Getenv("WEIR_DATA")}, Rows: b}); err != nil &&
+	if _, err := simulate.Run(ctx, cfg, simulate.Options{Machine: problem.Machine{Data: suite.Data(t, "fashion-mnist")}, Rows: b}); err != nil &&
 		!errors.Is(err, context.Canceled) {
 		t.Fatal(cfg.Name, cfg.Seed, err)
 	}

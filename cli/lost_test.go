@@ -5,25 +5,20 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/suite"
 )
 
 // One node is away, two commit, and one of these loses what it had: its folder is gone, is put back
 // to what it was some seconds ago, or has a damaged log. Then the node that was away comes back,
 // and the leader dies, before, meanwhile or later. Nothing may be lost that a worker was told is
-// committed. WEIR_TRIALS=20 is the whole of it; without, one trial of each kind.
+// committed. The full form has twenty trials of each kind.
 func TestLostFolders(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("-short: starts clusters")
-	}
-	trials := 1
-	if n, err := strconv.Atoi(os.Getenv("WEIR_TRIALS")); err == nil {
-		trials = n
-	}
+	trials := suite.Repeats(1, 20)
 	for k, kind := range []string{"wiped", "put back", "damaged"} {
 		t.Run(kind, func(t *testing.T) {
 			if trials == 1 {

@@ -1,46 +1,43 @@
 package cli
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"runtime"
-	"strconv"
-	"strings"
 	"testing"
 
 	"weir/cli/bench"
 	"weir/cli/local"
 	"weir/config"
 	"weir/coordinator"
+	"weir/internal/suite"
 	"weir/worker"
 )
 
+var moreParameters = flag.Int("parameters", 0, "also measure the memory for this model size; 124000000 takes minutes and 15 GB")
+
 // A node and a worker take no more memory than docs/benchmarks.md#memory says, from their start on.
-// WEIR_PARAMETERS=25000000,124000000 measures larger models, which takes minutes and 15 GB.
 func TestMemoryOfProcesses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: starts clusters")
-	}
 	if raced {
 		t.Skip("with the race detector: measures memory")
 	}
 	if bench.ProcessMemory(os.Getpid(), "VmHWM:") == 0 {
 		t.Skip("this system does not say how much memory a process takes")
 	}
-	sizes := []string{"1000000"}
-	if more := os.Getenv("WEIR_PARAMETERS"); more != "" {
-		sizes = append(sizes, strings.Split(more, ",")...)
+	sizes := []int{1_000_000}
+	if suite.IsFull() {
+		sizes = append(sizes, 25_000_000)
 	}
-	for _, size := range sizes {
-		dim, err := strconv.Atoi(size)
-		if err != nil {
-			t.Fatal(err)
-		}
+	if *moreParameters > 0 {
+		sizes = append(sizes, *moreParameters)
+	}
+	for _, dim := range sizes {
 		for name, sections := range map[string]string{
 			"dense": "compress: {kind: identity}\naggregate: {kind: fedbuff, size: 2}",
 			"top-k": "compress: {kind: topk, density: 0.01, feedback: econtrol}\naggregate: {kind: fedbuff, size: 2, memory: mean}",
 		} {
-			t.Run(name+" "+size, func(t *testing.T) { measureProcesses(t, dim, sections) })
+			t.Run(fmt.Sprint(name, " ", dim), func(t *testing.T) { measureProcesses(t, dim, sections) })
 		}
 	}
 }

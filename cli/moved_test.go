@@ -12,9 +12,6 @@ import (
 
 // Every node gets other addresses while all are down: the run goes on, with the new cluster file.
 func TestNodesMove(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: starts a cluster")
-	}
 	t.Parallel()
 	m := newMachines(t)
 	all := []string{"node-1", "node-2", "node-3", "worker-1", "worker-2"}
@@ -57,9 +54,6 @@ func TestNodesMove(t *testing.T) {
 // A node's raft address is that of another run's node of the same names: both sides say so, and
 // neither run takes anything from the other.
 func TestAddressOfAnotherRun(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: starts clusters")
-	}
 	t.Parallel()
 	ours, theirs := newMachines(t), newMachines(t)
 	for _, m := range []*machines{ours, theirs} {
@@ -98,9 +92,6 @@ func TestAddressOfAnotherRun(t *testing.T) {
 // A majority of the nodes' folders is gone for good: the others stand still, and nodes rescue has
 // the run go on from one.
 func TestRescue(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: starts a cluster")
-	}
 	t.Parallel()
 	m := newMachines(t)
 	m.start("node-1", "node-2", "node-3", "worker-1", "worker-2")

@@ -66,7 +66,7 @@ func TestPagesRunNoTests(t *testing.T) {
 }
 
 // Every go test in the pages, also in their text, selects a test that exists and does not skip for
-// want of WEIR_LONG, and sets only variables that the package's tests read.
+// want of WEIR_TESTS, and sets only variables that the package's tests read.
 func TestDocumentedTestsExist(t *testing.T) {
 	var (
 		commands  = regexp.MustCompile("((?:WEIR_\\w+=\\S+ )*)go test ((?:\\./[\\w/]+ +)+)(?:[^`\n]*-run '?([\\w|]+))?")
@@ -104,7 +104,8 @@ func TestDocumentedTestsExist(t *testing.T) {
 		for name := range strings.SplitSeq(command[3], "|") {
 			if !slices.ContainsFunc(tests.FindAllStringSubmatch(source, -1), func(test []string) bool {
 				return strings.Contains(test[1], name) &&
-					(!strings.HasSuffix(test[1], "_Long") || strings.Contains(command[1], "WEIR_LONG"))
+					(!strings.HasSuffix(test[1], "_Long") || strings.Contains(command[1], "WEIR_TESTS=")) &&
+					(!strings.HasSuffix(test[1], "_Full") || strings.Contains(command[1], "WEIR_TESTS=full"))
 			}) {
 				t.Errorf("%s: no test %q runs", command[0], name)
 			}

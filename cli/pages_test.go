@@ -31,15 +31,15 @@ type (
 // .ci/run, and what is different there.
 var others = []other{
 	{testCommands, "TestDocumentedTestsExist", "which checks their names; the steps of .ci/run run the tests"},
-	{`podman build .*|python scripts/flower/.*`, "TestDownloads", "where WEIR_DOWNLOADS is set"},
-	{`python scripts/torchft/.*|weir \w+ examples/gpt-shakespeare/(sites|overlap)\.yaml.*`, "TestTorchftComparison", "where WEIR_TORCHFT is set"},
+	{`podman build .*|python scripts/flower/.*`, "TestDownloads_Full", "in the full tier"},
+	{`python scripts/torchft/.*|weir \w+ examples/gpt-shakespeare/(sites|overlap)\.yaml.*`, "TestTorchftComparison_Full", "in the full tier"},
 	{`pip install .*|pytest`, "step python", "the packages are kept"},
 	{`weir bench trainer .*`, "test_rounds_of_torch_trainers", "with a small model"},
 	{`(sudo -u weir )?weir data get .*`, "TestScripts", "without a network"},
 	{`weir sim own\.yaml .*npz:own.npz .*`, "test_page", "with the page's Python"},
 	{`python scripts/finetunebench/.*`, "step lint", "which lints and type-checks it: the comparison takes six minutes"},
-	{`weir sim sites\.yaml`, "test_multi_gpu_page", "where WEIR_RANKS is set"},
-	{`sbatch .*`, "test_two_requeues_change_nothing", "where WEIR_SLURM is set, without GPUs"},
+	{`weir sim sites\.yaml`, "test_multi_gpu_page", "in the full tier"},
+	{`sbatch .*`, "test_two_requeues_change_nothing", "in the full tier, without GPUs"},
 	{`weir sim digits\.yaml`, "test_agrees_on_the_solution", "with a whole trainer"},
 	{`(sudo |systemctl |tar .* /var/lib/weir/).*`, "scripts/testdata/systemd.sh", "on a machine of its own"},
 	{`.*kubectl .*|cp -r scripts/kubernetes .*`, "TestKustomizations", "makes the objects, and has no cluster for them"},
@@ -275,9 +275,6 @@ var pythonPages = []string{"docs/train-pytorch.md", "docs/fine-tune-hugging-face
 
 // TestPages runs what the pages tell people to type, in the order of each page.
 func TestPages(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs clusters in real time")
-	}
 	runPages(t, true)
 }
 

@@ -12,10 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/suite"
 	"weir/service"
 )
 
-// These measure a service. They run where WEIR_SITES is set.
+// These measure a service.
 
 // firstVersion submits a run, and returns the time until a node has its first version.
 func (m *team) firstVersion(args ...string) time.Duration {
@@ -46,10 +47,8 @@ func busy100ths(pid int) (ticks int) {
 	return ticks
 }
 
-func TestServiceSpeed(t *testing.T) {
-	if setting("WEIR_SITES", 0) == 0 {
-		t.Skip("WEIR_SITES=100 measures a service")
-	}
+func TestServiceSpeed_Full(t *testing.T) {
+	suite.Full(t)
 	for _, servers := range []int{1, 3} {
 		t.Run(fmt.Sprint(servers, " servers"), func(t *testing.T) {
 			m := newTeam(t).found(servers)
@@ -70,12 +69,10 @@ func TestServiceSpeed(t *testing.T) {
 	}
 }
 
-// Ten runs at a time, each on a tenth of the sites, for WEIR_SECONDS. Then one run on all of them.
-func TestServiceSize(t *testing.T) {
-	n := setting("WEIR_SITES", 0)
-	if n < 10 {
-		t.Skip("WEIR_SITES=100 measures a service")
-	}
+// Ten runs at a time, each on a tenth of the sites, and that repeatedly. Then one run on all of them.
+func TestServiceSize_Full(t *testing.T) {
+	suite.Full(t)
+	const n = 100
 	m := newTeam(t).found(3)
 	var sites []string
 	for i := range n {
@@ -84,7 +81,7 @@ func TestServiceSize(t *testing.T) {
 	m.join("{from: [ADA], programs: any}", sites...)
 	write(t, filepath.Join(m.dir, "short.yaml"), "problem: {kind: none, dim: 100}\naggregate: {kind: fedfix, window: 2s}\nstop: {time: 1m}\n")
 	leader := m.running["srv1"].Process.Pid
-	for began := time.Now(); time.Since(began) < time.Duration(setting("WEIR_SECONDS", 1))*time.Second; {
+	for range suite.Repeats(1, 1) {
 		round, ticks := time.Now(), busy100ths(leader)
 		var took []time.Duration
 		for part := range slices.Chunk(sites, n/10) {

@@ -30,7 +30,7 @@ import (
 const anyOfAda = "{from: [ADA], programs: any, data: shared, runs: 2}"
 
 // Whatever is killed, in whatever state of its run, no run is stuck or lost, and no process stays.
-// WEIR_SERVICE_KILLS sets another number of kills, and WEIR_SEED another order.
+// WEIR_REPEAT sets another number of kills, and WEIR_SEED another order.
 func TestAServiceOutlivesKills(t *testing.T) {
 	t.Parallel()
 	m := newTeam(t)
@@ -50,7 +50,7 @@ func TestAServiceOutlivesKills_Long(t *testing.T) {
 
 // kills keeps three runs in the queue, each with one of the flags, and kills processes at random.
 func (m *team) kills(name string, flags [][]string) {
-	t, random := m.t, mathrand.New(mathrand.NewPCG(uint64(setting("WEIR_SEED", 1)), 0))
+	t, random := m.t, mathrand.New(mathrand.NewPCG(suite.Seed(), 0))
 	var runs []service.RunStatus
 	unfinished := func() []service.RunStatus {
 		runs = nil
@@ -58,7 +58,7 @@ func (m *team) kills(name string, flags [][]string) {
 		return slices.DeleteFunc(slices.Clone(runs), func(r service.RunStatus) bool { return r.State.IsFinished() })
 	}
 	killed, asked, submitted := map[string]int{}, map[uint64]service.RunState{}, 0
-	for n := 0; n < setting("WEIR_SERVICE_KILLS", 8); {
+	for n := 0; n < suite.Repeats(8, 50); {
 		for range 3 - len(unfinished()) {
 			m.submit(flags[random.IntN(len(flags))]...)
 			submitted++
@@ -110,7 +110,7 @@ func (m *team) kills(name string, flags [][]string) {
 }
 
 // While leaders are killed, people submit runs and list them. Every answer fits one order of
-// events, so no acknowledged run is lost. WEIR_FAILOVERS sets the number of kills. Then a server
+// events, so no acknowledged run is lost. WEIR_REPEAT sets the number of kills. Then a server
 // loses all but its key, and gets list and bundles back.
 func TestTheListSurvivesItsLeaders(t *testing.T) {
 	t.Parallel()
@@ -147,7 +147,7 @@ func TestTheListSurvivesItsLeaders(t *testing.T) {
 	defer done.Store(true)
 	var took []time.Duration
 	l := m.link("ada/logins/team")
-	for range setting("WEIR_FAILOVERS", 3) {
+	for range suite.Repeats(3, 20) {
 		says := m.members()
 		leader := m.servers[slices.IndexFunc(m.servers, func(name string) bool { return says[name] == "leads" })]
 		at := time.Now()
@@ -239,7 +239,7 @@ func longestGap(t *testing.T, dir string) (longest float64) {
 }
 
 // Every machine gets another build under a run, which keeps its processes and its build. The next
-// run takes the new one. WEIR_SECONDS sets the time between two machines.
+// run takes the new one.
 func TestUpgradeUnderARun_Long(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
@@ -252,7 +252,6 @@ func TestUpgradeUnderARun_Long(t *testing.T) {
 	before := processesOf(m.dir)
 	m.program = "weir-next"
 	for _, name := range []string{"a", "srv1", "srv2", "b", "srv3"} {
-		time.Sleep(time.Duration(setting("WEIR_SECONDS", 0)) * time.Second)
 		m.signal(name, syscall.SIGTERM)
 		m.start(name)
 		until(t, name+" is back", func() bool { return regexp.MustCompile(name + ` .* next `).MatchString(m.must("ada", "members")) })

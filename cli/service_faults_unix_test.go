@@ -4,6 +4,7 @@ package cli
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -21,6 +22,7 @@ import (
 
 	"weir/coordinator/web"
 	"weir/internal/faketrainer"
+	"weir/internal/suite"
 	"weir/record"
 	"weir/service"
 	"weir/service/member"
@@ -165,12 +167,13 @@ var faultPhases = []string{"queued", "starting", "training", "training", "finish
 
 const trustAda = "from: [ADA]\nprograms: any"
 
+var onlyFault = flag.Int("fault", -1, "repeat only the service's fault with this number")
+
 // Whatever goes wrong, in whatever state, a run ends, and if it has made a version then weir fetch
-// brings its newest model. WEIR_SERVICE_FAULTS sets the number of faults, WEIR_SEED draws others, and
-// WEIR_FAULT repeats a single one by its number.
+// brings its newest model. WEIR_REPEAT sets the number of faults, and WEIR_SEED draws others.
 func TestEveryEndLeavesAModel(t *testing.T) {
 	t.Parallel()
-	count := setting("WEIR_SERVICE_FAULTS", 3)
+	count := suite.Repeats(3, 30)
 	teams := min(count, 10) // the trials mostly wait, so several teams work at once
 	var all sync.WaitGroup
 	for i := range teams {
@@ -186,7 +189,7 @@ func TestEveryEndLeavesAModel(t *testing.T) {
 				}
 				m.joinWards(trustAda)
 				for n := i; n < count; n += teams {
-					if setting("WEIR_FAULT", n) == n {
+					if *onlyFault < 0 || *onlyFault == n {
 						m.runFaultTrial(n, has)
 					}
 				}
@@ -197,7 +200,7 @@ func TestEveryEndLeavesAModel(t *testing.T) {
 }
 
 func (m *team) runFaultTrial(n int, has map[string]bool) {
-	f := &faultTrial{team: m, random: rand.New(rand.NewPCG(uint64(setting("WEIR_SEED", 1)), uint64(n))), link: m.link("ada/logins/team")}
+	f := &faultTrial{team: m, random: rand.New(rand.NewPCG(suite.Seed(), uint64(n))), link: m.link("ada/logins/team")}
 	defer f.link.Close()
 	var urn []serviceFault
 	for _, fault := range serviceFaults {

@@ -169,9 +169,6 @@ func said(conn *nats.Conn, did error) error {
 // table; go test ./cli -run Strangers -update writes it.
 func TestStrangers(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("-short: starts a cluster")
-	}
 	g := &gates{machines: newMachines(t)}
 	c := g.cluster
 	made := func(dir string, c config.Cluster) func(name string) *keys.Folder {

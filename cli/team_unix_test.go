@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -43,9 +42,6 @@ const shortRun = "problem: {kind: none, dim: 100}\nclients: {count: 2, speed: {k
 
 // newTeam has no machines yet.
 func newTeam(t *testing.T) *team {
-	if testing.Short() {
-		t.Skip("-short: starts a service")
-	}
 	m := &team{
 		t: t, dir: t.TempDir(), subnet: fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)), running: map[string]*exec.Cmd{},
 		program: "weir",
@@ -221,11 +217,3 @@ func (m *team) shows(address, text string) (line string) {
 }
 
 var isOver = regexp.MustCompile(`:\d\d +(done|failed|stopped)`).MatchString
-
-// setting is a number that the environment may set.
-func setting(name string, usual int) int {
-	if n, err := strconv.Atoi(os.Getenv(name)); err == nil {
-		return n
-	}
-	return usual
-}

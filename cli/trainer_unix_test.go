@@ -7,11 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"syscall"
 	"testing"
 
 	"weir/internal/faketrainer"
+	"weir/internal/suite"
 )
 
 func init() { programs["trainer"] = trains }
@@ -58,15 +58,9 @@ func trains() {
 }
 
 // The leader is killed again and again, and with it the program that combines updates. The model is
-// that of a simulation. WEIR_FAILOVERS=5 says how often.
+// that of a simulation. With two kills, a node that was killed is needed again.
 func TestProgramMovesWithTheLeader(t *testing.T) {
-	times, err := strconv.Atoi(os.Getenv("WEIR_FAILOVERS"))
-	if err != nil {
-		times = 2 // so that a node which was killed is needed again
-	}
-	if testing.Short() {
-		t.Skip("-short: starts a cluster")
-	}
+	times := suite.Repeats(2, 5)
 	t.Parallel()
 	m := newMachines(t)
 	m.write("run.yaml", fmt.Sprintf(`

@@ -5,7 +5,6 @@ import (
 	"encoding/csv"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -124,10 +123,8 @@ func requireAgreement(t *testing.T, cfg config.Config, nodes int, crash bool) {
 // that it cannot.
 func TestEveryKindAgrees(t *testing.T) { requireAllCellsAgree(t, false) }
 
-func TestEveryPairOfKindsAgrees(t *testing.T) {
-	if os.Getenv("WEIR_PAIRS") == "" {
-		t.Skip("takes a minute: set WEIR_PAIRS=1")
-	}
+func TestEveryPairOfKindsAgrees_Full(t *testing.T) {
+	suite.Full(t)
 	requireAllCellsAgree(t, true)
 }
 

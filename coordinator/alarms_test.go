@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,6 +17,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"weir/config"
+	"weir/internal/suite"
 	"weir/problem"
 	"weir/transport"
 	"weir/worker"
@@ -114,12 +113,7 @@ func (s *alarmLab) alarms() (began []string, over int) {
 	return began, over
 }
 
-func seeds(few int) int {
-	if n, err := strconv.Atoi(os.Getenv("WEIR_SEEDS")); err == nil {
-		return n
-	}
-	return few
-}
+func seeds(few int) int { return suite.Repeats(few, 10*few) }
 
 // Clients, links and disks that become slow are named within ten rounds, and nothing else is, also
 // when workers come and go. The alarm ends when the trouble does.

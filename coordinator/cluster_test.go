@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -56,7 +57,7 @@ func newLab(t *testing.T, cfg config.Config, nodes int) *lab {
 		workers: map[string]*process{},
 		side:    map[string]int{},
 	}
-	if testing.Verbose() && os.Getenv("WEIR_LOG") != "" {
+	if *printsLogs {
 		l.log = zaptest.NewLogger(t)
 	}
 	for i := range nodes {
@@ -233,3 +234,5 @@ func TestClusterDiverges(t *testing.T) {
 		})
 	}
 }
+
+var printsLogs = flag.Bool("logs", false, "print the logs of the nodes and workers, with -v")

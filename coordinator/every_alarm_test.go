@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -197,13 +196,10 @@ func newAiling(t *testing.T, p ailing, cfg config.Config) *alarmLab {
 	return s
 }
 
-// A run with rounds of half a minute raises no alarm while all is well. WEIR_HOURS=48 sets its
-// length.
+// A run with rounds of half a minute raises no alarm while all is well. The full form lasts two
+// days of virtual time.
 func TestNoAlarmWhileAllIsWell(t *testing.T) {
-	hours, err := strconv.Atoi(os.Getenv("WEIR_HOURS"))
-	if err != nil {
-		hours = 1
-	}
+	hours := suite.Repeats(1, 48)
 	cfg := loadConfig(t, small, "clients.concurrency=0", "aggregate={kind: fedbuff, size: 3}", "stop={versions: 0, time: 1000h}")
 	opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})
 	if err != nil {

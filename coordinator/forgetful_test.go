@@ -5,10 +5,11 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"weir/internal/suite"
 )
 
 // leader is the node that leads.
@@ -44,7 +45,7 @@ func (l *lab) putBack(id, copied string) {
 
 // A node's folder is lost, or put back to what it was some seconds ago, while another node is away;
 // that one comes back, and the leader dies: before, meanwhile or later. Nothing that anybody was
-// told is committed may be missing. WEIR_SEEDS=50 runs each of these fifty times.
+// told is committed may be missing.
 func TestForgetfulNodes(t *testing.T) {
 	cases := []struct {
 		putBack bool
@@ -60,9 +61,9 @@ func TestForgetfulNodes(t *testing.T) {
 		// Put back, and the leader dead before: nobody who is there knows what was lost. See
 		// TestLostFolders.
 	}
-	seeds, err := strconv.Atoi(os.Getenv("WEIR_SEEDS"))
-	if err != nil {
-		seeds, cases = 1, cases[:3]
+	seeds := suite.Repeats(1, 10)
+	if seeds == 1 {
+		cases = cases[:3]
 	}
 	cfg := lossyConfig(t, "stop.time=35s")
 	for _, c := range cases {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"weir/compress"
+	"weir/internal/suite"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/transport"
@@ -209,12 +209,9 @@ type newestSeen struct{ version uint64 }
 
 // The history of a cluster in which everything goes wrong is that of one ledger: there is an order
 // of all that workers asked for, each thing between the asking and the answer, in which versions
-// come one after another. Fifty runs with WEIR_SEEDS=50, a few without.
+// come one after another.
 func TestHistoryIsLinearizable(t *testing.T) {
-	seeds := 5
-	if s, err := strconv.Atoi(os.Getenv("WEIR_SEEDS")); err == nil {
-		seeds = s
-	}
+	seeds := suite.Repeats(5, 50)
 	cfg := lossyConfig(t)
 	for seed := range seeds {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {

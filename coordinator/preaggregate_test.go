@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"weir/fleet"
+	"weir/internal/suite"
 	"weir/problem/none"
 	"weir/protocol"
 	"weir/record"
@@ -52,12 +52,9 @@ stop: {versions: 10}`, "aggregate="+policy)
 
 // While the log has sums in place of updates, leaders and workers are killed and cut off. In the
 // end the model is the sum of the rounds that the record lists, each once, and no client has
-// skipped a round. WEIR_SEEDS sets the number of histories.
+// skipped a round.
 func TestFoldedUpdatesCountOnce(t *testing.T) {
-	seeds, err := strconv.Atoi(os.Getenv("WEIR_SEEDS"))
-	if err != nil {
-		seeds = 4
-	}
+	seeds := suite.Repeats(4, 40)
 	for seed := range uint64(seeds) {
 		dim, size := []int{5_000, 70_000}[seed%2], []int{6, 4}[seed/2%2] // one frame or two; all clients wait, or others go on
 		cfg := loadConfig(t, fmt.Sprintf(`

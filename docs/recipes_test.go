@@ -8,13 +8,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"weir/internal/suite"
 )
 
 // The recipes of CONTRIBUTING.md apply to the code, build, and work together in one run.
-func TestRecipes(t *testing.T) {
-	if os.Getenv("WEIR_RECIPES") == "" {
-		t.Skip("WEIR_RECIPES=1 builds weir with them")
-	}
+func TestRecipes_Long(t *testing.T) {
+	suite.Long(t)
 	page, err := os.ReadFile("../CONTRIBUTING.md")
 	if err != nil {
 		t.Fatal(err)

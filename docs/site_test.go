@@ -14,21 +14,12 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"weir/internal/headless"
+	"weir/internal/suite"
 )
-
-// requireSetting skips the test unless the step site of .ci/run has set the variable.
-func requireSetting(t *testing.T, name string) string {
-	t.Helper()
-	value := os.Getenv(name)
-	if value == "" {
-		t.Skipf("%s is not set: run .ci/run site", name)
-	}
-	return value
-}
 
 // A small repository builds with a page that the navigation lacks, and fails with each broken link.
 func TestSiteBuildIsStrict(t *testing.T) {
-	mkdocs := requireSetting(t, "WEIR_MKDOCS")
+	mkdocs := suite.Tool(t, "mkdocs/bin/mkdocs")
 	for _, c := range []struct{ name, text, complaint string }{
 		{"sound", "[a](README.md#start), [b](../scripts/site), [c](../mkdocs.yml), $`\\frac12`$", ""},
 		{"page", "[a](gone.md)", "gone.md"},
@@ -80,9 +71,9 @@ func waitFor(t *testing.T, b *headless.Browser, condition string) {
 }
 
 // The built site shows its pictures and formulas, follows moved anchors and finds pages, all without
-// another host. WEIR_SHOTS names a folder for screenshots.
+// another host.
 func TestSiteInABrowser(t *testing.T) {
-	server := httptest.NewServer(http.FileServer(http.Dir(requireSetting(t, "WEIR_SITE"))))
+	server := httptest.NewServer(http.FileServer(http.Dir(buildSite(t))))
 	defer server.Close()
 	b := headless.Open(t)
 	visit := func(page string) {
@@ -130,4 +121,16 @@ func TestSiteInABrowser(t *testing.T) {
 	if logged := b.ConsoleErrors(); len(logged) > 0 {
 		t.Errorf("the browser logs %q", logged)
 	}
+}
+
+// buildSite builds the site, which fails for a broken link, and returns its folder.
+func buildSite(t *testing.T) string {
+	t.Helper()
+	const site = "../dist/site"
+	build := exec.CommandContext(t.Context(), suite.Tool(t, "mkdocs/bin/mkdocs"), "build")
+	build.Dir = ".."
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return site
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"weir/internal/json"
+	"weir/internal/suite"
 )
 
 var hospitalSettings = SampleSettings{Epsilon: 2, Delta: 1e-5, Clip: 1, Rate: 0.02, Steps: 10, Rounds: 30}
@@ -93,13 +94,13 @@ def epsilon(p, orders):
 print(json.dumps([[epsilon(p, [p["Order"]]), epsilon(p, range(2, 65))] for p in json.load(sys.stdin)]))
 `
 
-// Google's dp-accounting must find that each plan has exactly its epsilon. WEIR_DP_ACCOUNTING names a
-// Python that has the library; without the variable, the test runs if python3 has it.
+// Google's dp-accounting must find that each plan has exactly its epsilon. It runs if WEIR_TOOLS or
+// python3 has the library.
 func TestAccountantAgreesWithDPAccounting(t *testing.T) {
-	named := os.Getenv("WEIR_DP_ACCOUNTING")
+	named := suite.FindTool("dp-accounting/bin/python")
 	python := cmp.Or(named, "python3")
 	if named == "" && exec.Command(python, "-c", "import dp_accounting").Run() != nil {
-		t.Skip("needs dp-accounting: set WEIR_DP_ACCOUNTING to a Python that has it")
+		t.Skip("needs dp-accounting: .ci/run --install --full brings it")
 	}
 	random, plans := rand.New(rand.NewPCG(2, 2)), make([]SamplePlan, 200)
 	for i := range plans {

@@ -5,13 +5,16 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"weir/internal/suite"
 )
 
 // Documented commands that download more than a run of CI may: images of Go and Python, PyTorch, and Flower.
 // They want podman, and a Python with torch and the package weir.
-func TestDownloads(t *testing.T) {
-	if os.Getenv("WEIR_DOWNLOADS") == "" {
-		t.Skip("takes ten minutes and downloads 1 GB: WEIR_DOWNLOADS=1 go test ./scripts -run Downloads -v -timeout 30m")
+func TestDownloads_Full(t *testing.T) {
+	suite.Full(t)
+	if _, err := exec.LookPath("podman"); err != nil {
+		t.Skip("needs podman, and downloads 1 GB")
 	}
 	path := filepath.Dir(binary(t)) + ":" + os.Getenv("PATH")
 	for _, command := range []string{

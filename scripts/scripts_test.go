@@ -17,22 +17,23 @@ import (
 
 var update = flag.Bool("update", false, "write the expected output anew")
 
+var binaryDir string // empty until a test needs the binary
+
 // weir is the binary that the scripts launch.
 var weir = sync.OnceValues(func() (string, error) {
 	dir, err := os.MkdirTemp("", "weir")
 	if err != nil {
 		return "", err
 	}
+	binaryDir = dir
 	path := filepath.Join(dir, "weir")
-	return path, exec.Command("go", "build", "-o", path, "../cmd/weir").Run()
+	return path, exec.Command("go", "build", "-ldflags=-s -w", "-o", path, "../cmd/weir").Run()
 })
 
 func TestMain(m *testing.M) {
 	suite.Isolate()
 	code := m.Run()
-	if path, err := weir(); err == nil {
-		os.RemoveAll(filepath.Dir(path))
-	}
+	os.RemoveAll(binaryDir)
 	os.Exit(code)
 }
 

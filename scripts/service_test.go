@@ -13,13 +13,13 @@ import (
 
 // TestServiceInTheLab_Long plays the session of docs/runs.md with three servers and six sites, each on a
 // host of its own: one refuses, one reviews late, one is off at first, one is behind a proxy, and
-// one has a jail. WEIR_SECONDS delays the late ones.
+// one has a jail.
 func TestServiceInTheLab_Long(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
 	alone := []string{"--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"} // its processes end with it
 	needs := "type ip tinyproxy c++ && test -c /dev/net/tun && bwrap --unshare-all --ro-bind / / --proc /proc true"
-	if out, err := exec.Command("unshare", append(alone, "bash", "-c", needs)...).CombinedOutput(); err != nil || testing.Short() {
+	if out, err := exec.Command("unshare", append(alone, "bash", "-c", needs)...).CombinedOutput(); err != nil {
 		t.Skipf("wants root, iproute2, tinyproxy, bubblewrap and a C++ compiler: %v: %s", err, out)
 	}
 	here, err := filepath.Abs(".")

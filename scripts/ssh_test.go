@@ -1,17 +1,17 @@
 package scripts
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"weir/internal/suite"
 )
 
-// TestClusterOverSSH runs scripts/cluster against Debian's sshd. CONTRIBUTING.md says how to set WEIR_SSHD.
-func TestClusterOverSSH(t *testing.T) {
-	if os.Getenv("WEIR_SSHD") == "" {
-		t.Skip("set WEIR_SSHD")
-	}
+// TestClusterOverSSH_Full runs scripts/cluster against Debian's sshd.
+func TestClusterOverSSH_Full(t *testing.T) {
+	suite.Full(t)
+	sshd := suite.Tool(t, "sshd")
 	python, err := exec.LookPath("python")
 	if err != nil {
 		t.Fatal(err)
@@ -20,7 +20,7 @@ func TestClusterOverSSH(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := newBash(t, "testdata/sshd.sh", "WEIR="+binary(t), "PYTHON="+python, "PYTHONPATH="+filepath.Join(repository, "python"))
+	b := newBash(t, "testdata/sshd.sh", "SSHD="+sshd, "WEIR="+binary(t), "PYTHON="+python, "PYTHONPATH="+filepath.Join(repository, "python"))
 	script := b.script
 	b.script = "unshare"
 	t.Log(b.run(t, "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "timeout", "1500", script))

@@ -5,13 +5,17 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"weir/internal/suite"
 )
 
 // The documented commands for a GPT across sites start a dozen processes with torch each. They need
 // root, the data set shakespeare in WEIR_DATA, and a Python with torchft and the package weir.
-func TestTorchftComparison(t *testing.T) {
-	if os.Getenv("WEIR_TORCHFT") == "" {
-		t.Skip("takes ten minutes: WEIR_TORCHFT=1 go test ./scripts -run Torchft -v -timeout 30m")
+func TestTorchftComparison_Full(t *testing.T) {
+	suite.Full(t)
+	suite.Data(t, "shakespeare")
+	if exec.Command("python", "-c", "import torchft, weir").Run() != nil {
+		t.Skip("needs a python with torchft and weir")
 	}
 	root, err := filepath.Abs("..")
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -173,12 +172,10 @@ func TestClipResistsAttacks(t *testing.T) {
 	})
 }
 
-// The table of docs/security.md#robust-aggregation. It runs if WEIR_CLIP is set.
-func TestClipResistsAttacks_Data(t *testing.T) {
+// The table of docs/security.md#robust-aggregation.
+func TestClipResistsAttacksOnImages_Full(t *testing.T) {
+	suite.Full(t)
 	data := suite.Data(t, "fashion-mnist")
-	if os.Getenv("WEIR_CLIP") == "" {
-		t.Skip("set WEIR_CLIP=1 to measure clipping under attack")
-	}
 	flip, opposed, fast := poisoning{forge: scaleOwn(-5)}, poisoning{forge: oppose}, poisoning{forge: oppose, fastest: true}
 	huge, little := poisoning{forge: scaleOwn(-10_000), fastest: true}, poisoning{forge: shiftALittle}
 	polynomial := []string{"staleness.kind=polynomial"}

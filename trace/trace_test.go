@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"weir/config"
+	"weir/internal/suite"
 	"weir/problem"
 	"weir/record"
 	"weir/simulate"
@@ -158,7 +158,7 @@ func simulated(t *testing.T, settings ...string) (dir string) {
 	return folder.Dir
 }
 
-// written returns the events of the trace of the run in dir. Where WEIR_PERFETTO is set, Perfetto's
+// written returns the events of the trace of the run in dir. If WEIR_TOOLS has it, Perfetto's
 // own trace processor must show the same: CONTRIBUTING.md.
 func written(t *testing.T, dir string, workers []config.Worker) ([]*event, *record.Loaded) {
 	t.Helper()
@@ -171,7 +171,7 @@ func written(t *testing.T, dir string, workers []config.Worker) ([]*event, *reco
 		t.Fatal(err)
 	}
 	shown := read(t, trace.Bytes())
-	if processor := os.Getenv("WEIR_PERFETTO"); processor != "" {
+	if processor := suite.FindTool("perfetto"); processor != "" {
 		query := exec.CommandContext(t.Context(), "node", "testdata/perfetto.mjs", processor, "testdata/text.sql")
 		query.Stdin, query.Stderr = &trace, t.Output()
 		lines, err := query.Output()

@@ -50,19 +50,11 @@ evaluate: {every: 1000000}
 //   - what was committed, what clients owe and what is in their outboxes add up to all the work that was done;
 //   - the nodes have one model, and it is what the recorded log leads to.
 //
-// The short form kills the leader every 5 s for 20 s. WEIR_KILLS=2m is the whole of it, with a kill
-// every 10 s.
+// The short form kills the leader every 5 s for 20 s. The full form kills every 10 s for two minutes.
 func TestKills(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes half a minute")
-	}
 	length, every := 20*time.Second, 5*time.Second
-	if long := os.Getenv("WEIR_KILLS"); long != "" {
-		var err error
-		if length, err = time.ParseDuration(long); err != nil {
-			t.Fatal(err)
-		}
-		every = 10 * time.Second
+	if suite.IsFull() {
+		length, every = 2*time.Minute, 10*time.Second
 	}
 	k := newKillTest(t, killed+fmt.Sprintf("stop: {time: %s}\n", length+5*time.Second))
 	k.killRepeatedly(length, every)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"os"
 	"runtime/debug"
 	"slices"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"weir/client"
 	"weir/compress"
 	"weir/config"
+	"weir/internal/suite"
 	"weir/problem"
 	"weir/problem/none"
 	"weir/problem/program"
@@ -49,10 +49,10 @@ func TestLengthOfFramesInStateFiles(t *testing.T) {
 	}
 }
 
-// WEIR_HUGE_UPDATE=1 saves an update above 4 GiB, which takes 9 GB of memory and 4.4 GB of disk.
+// The full form saves an update above 4 GiB, which takes 9 GB of memory and 4.4 GB of disk.
 func TestLargeUpdateSurvivesARestart(t *testing.T) {
 	dim := minUncachedStateBytes / 4
-	if os.Getenv("WEIR_HUGE_UPDATE") != "" {
+	if suite.IsFull() {
 		dim = 1<<30 + 1<<20
 	}
 	cfg := testConfig(t, nil)

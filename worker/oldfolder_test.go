@@ -7,11 +7,11 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"weir/internal/suite"
 	"weir/ledger"
 	"weir/problem"
 	"weir/transport"
@@ -19,13 +19,9 @@ import (
 
 // A worker that comes back with a folder as it was some time ago, from a copy or after a power cut,
 // sends nothing twice: what its clients have in the model, in their memories and in their outboxes
-// is all the work that was done, but for what the newer folder alone held. WEIR_RESTORES=50 is the
-// whole of it.
+// is all the work that was done, but for what the newer folder alone held.
 func TestOldFolder(t *testing.T) {
-	restores := 4
-	if n, err := strconv.Atoi(os.Getenv("WEIR_RESTORES")); err == nil {
-		restores = n
-	}
+	restores := suite.Repeats(4, 50)
 	for _, rule := range []string{"none", "ec", "econtrol", "ef21m"} {
 		for pipeline := range 2 {
 			t.Run(fmt.Sprintf("%s pipeline %d", rule, pipeline), func(t *testing.T) {

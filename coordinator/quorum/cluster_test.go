@@ -4,9 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -121,7 +121,7 @@ func (l *testCluster) open(id string) (*process, error) {
 		Node:    id, Members: l.members, Dir: l.folder(id), Run: "words", Network: end, Log: zap.NewNop(), Segment: 4 << 10, Trailing: 4,
 		Fail: func(err error) { once.Do(func() { failed = err; stop() }) },
 	}
-	if testing.Verbose() && os.Getenv("WEIR_LOG") != "" {
+	if *printsLogs {
 		c.Log = zaptest.NewLogger(l.t).Named(id)
 	}
 	if l.tune != nil {
@@ -309,3 +309,5 @@ func (l *testCluster) waitUntil(what string, is func() bool) {
 	}
 	l.t.Fatalf("after a minute: not %s", what)
 }
+
+var printsLogs = flag.Bool("logs", false, "print the logs of the nodes and workers, with -v")

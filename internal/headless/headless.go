@@ -4,6 +4,7 @@ package headless
 import (
 	"context"
 	"errors"
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +20,8 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+
+	"weir/internal/suite"
 )
 
 // Browser is a page in headless Chromium, with its error messages and network requests.
@@ -109,8 +112,8 @@ func (b *Browser) SetViewport(t *testing.T, width int64, scheme string) {
 	}
 }
 
-// MeasurePage measures the page in its current state. If WEIR_AXE names the script of axe-core, it
-// also runs the accessibility checks. If WEIR_SHOTS names a folder, it saves a screenshot there.
+// MeasurePage measures the page in its current state. If WEIR_TOOLS has axe-core, it also runs the
+// accessibility checks. With go test -artifacts, it saves a screenshot.
 func (b *Browser) MeasurePage(t *testing.T, screenshotName string) PageReport {
 	t.Helper()
 	l, err := chromedp.Run(b.Ctx, chromedp.Evaluate[PageReport](measureScript))
@@ -120,13 +123,12 @@ func (b *Browser) MeasurePage(t *testing.T, screenshotName string) PageReport {
 	if err != nil {
 		t.Fatal(err)
 	}
-	folder := os.Getenv("WEIR_SHOTS")
-	if folder == "" {
+	if keeps := flag.Lookup("test.artifacts"); keeps == nil || keeps.Value.String() != "true" {
 		return l
 	}
 	picture, err := chromedp.Run(b.Ctx, chromedp.FullScreenshot(100))
 	if err == nil {
-		err = os.WriteFile(filepath.Join(folder, screenshotName+".png"), picture, 0o666)
+		err = os.WriteFile(filepath.Join(t.ArtifactDir(), screenshotName+".png"), picture, 0o666)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +137,7 @@ func (b *Browser) MeasurePage(t *testing.T, screenshotName string) PageReport {
 }
 
 func (b *Browser) findAccessibilityViolations() ([]string, error) {
-	path := os.Getenv("WEIR_AXE")
+	path := suite.FindTool("axe-core/package/axe.min.js")
 	if path == "" {
 		return nil, nil
 	}

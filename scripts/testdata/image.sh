@@ -4,7 +4,7 @@ set -ex -o pipefail
 trap '(($? == 0)) || tail -n 8 ./*.log' EXIT
 ip link set lo up
 mkdir archive root volumes invitations
-tar -xf "$WEIR_IMAGE" -C archive
+tar -xf "$1" -C archive
 read -r layer home < <(python3 -c '
 import json, platform
 processor = {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()]

@@ -79,7 +79,6 @@ cat st-mary/site/runs/1/state/trainers/0.log karolinska/site/runs/1/state/traine
 printf 'it has no keys\nit has no network\nit has keys\nit has a network\n' | diff - reached
 
 # The others come late, and a server is lost.
-sleep "${WEIR_SECONDS:-0}"
 allow reviews
 "$SCRIPTS/lab" heal "${host[off]}"
 allow off

@@ -1,11 +1,11 @@
 #!/bin/bash
 # Runs scripts/cluster against three machines that are network namespaces, each with a home folder of its own and with the
-# sshd that is unpacked in $WEIR_SSHD. It must run in namespaces of its own (network, mounts, processes), in an empty folder.
+# sshd that is unpacked in $SSHD. It must run in namespaces of its own (network, mounts, processes), in an empty folder.
 set -euo pipefail
 cluster=$(dirname "$0")/../cluster
 work=$PWD
 
-mount -t overlay overlay -o "lowerdir=$WEIR_SSHD/usr:/usr" /usr
+mount -t overlay overlay -o "lowerdir=$SSHD/usr:/usr" /usr
 mount -t tmpfs tmpfs /run
 mkdir -p /run/{sshd,netns} /run/home/.ssh
 printf 'root:*:0:0::/run/home:/bin/sh\nsshd:*:100:65534::/run/sshd:/bin/false\n' >passwd

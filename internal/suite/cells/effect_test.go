@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -218,10 +217,8 @@ var trainerKeyPattern = regexp.MustCompile(
 	`^local\.[a-z_]+$|^local\.schedule\.kind|^selection\.(kind|value|weights\.value)|^staleness\.kind|^aggregate\.weights`)
 
 // The same holds for every Python API, and selection and staleness act in their published directions.
-func TestEveryKeyHasAnEffectInPython(t *testing.T) {
-	if os.Getenv("WEIR_EFFECTS") == "" {
-		t.Skip("takes minutes, and PyTorch, Lightning, transformers and Flower: set WEIR_EFFECTS=1")
-	}
+func TestEveryKeyHasAnEffectInPython_Full(t *testing.T) {
+	suite.Full(t)
 	h := newHost(t)
 	for _, api := range []string{"trainer", "join", "lightning", "hf", "flower"} {
 		t.Run(api, func(t *testing.T) {
