@@ -8,10 +8,10 @@ help: # list these commands
 build: # build ./weir
 	go build -o weir ./cmd/weir
 
-quick: # format, vet, lint, and the tests that take seconds: two minutes
-	.ci/run lint short
+quick: # format, vet, lint, and the default tests
+	.ci/run lint test
 
-test: # run the default tests: about six minutes; one package takes seconds: go test ./aggregate
+test: # run the default tests; one package takes seconds: go test ./aggregate
 	go test ./...
 
 long: # run the long tests, and those on real data
@@ -26,4 +26,4 @@ bench: build # measure the simulator, compression and an update's way on this ma
 	./weir bench path
 
 docs: # check the pages: links, the map of folders, layers, recipes
-	WEIR_RECIPES=1 go test ./docs
+	WEIR_TESTS=long go test ./docs

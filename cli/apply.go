@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/runfolder"
 	"weir/internal/atomicfile"
 	"weir/internal/json"
 	"weir/problem/learn"
@@ -37,7 +39,7 @@ Examples:
 
 // Run writes the predictions.
 func (c *applyCmd) Run(term console.Terminal) error {
-	if c.Out != "" && pathExists(c.Out, "") {
+	if c.Out != "" && runfolder.PathExists(c.Out, "") {
 		return console.Usagef("--out %s: exists already: choose another name, or remove the file", c.Out)
 	}
 	m, err := c.locateModel(c.Model)
@@ -70,7 +72,7 @@ func (c *applyCmd) Run(term console.Terminal) error {
 
 func printNotes(term console.Terminal, table string, notes []string) {
 	for _, note := range notes {
-		fmt.Fprintf(term.Err, "weir: warning: %s: %s\n", table, replaceUnprintable(note))
+		fmt.Fprintf(term.Err, "weir: warning: %s: %s\n", table, display.ReplaceUnprintable(note))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/service/agent"
 	"weir/service/member"
 )
@@ -50,7 +51,7 @@ func (c *auditCmd) Run(term console.Terminal) error {
 			cmp.Or(e.Code, "built-in model"),
 		})
 	}
-	if err := printColumns(term.Out, rows); err != nil {
+	if err := display.PrintColumns(term.Out, rows); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(term.Out, "paths are relative to %s; --json also names each run's config\n", dir)

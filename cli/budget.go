@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/internal/words"
 	"weir/privacy"
 	"weir/service/agent"
@@ -44,7 +45,7 @@ func showPrivacyBudget(ctx context.Context, out io.Writer, dir string) error {
 		{"spent", share(a.Spent)},
 	}
 	for _, r := range a.Runs {
-		rows = append(rows, []string{"  run " + replaceUnprintable(r.Run), share(r.Cost) + " in " + words.Count(r.Rounds, "round")})
+		rows = append(rows, []string{"  run " + display.ReplaceUnprintable(r.Run), share(r.Cost) + " in " + words.Count(r.Rounds, "round")})
 	}
-	return printColumns(out, rows)
+	return display.PrintColumns(out, rows)
 }

@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/fleet"
 	"weir/internal/atomicfile"
 	"weir/internal/words"
@@ -95,7 +96,7 @@ func (c *calibrateCmd) printCalibration(term console.Terminal, runs []*record.Lo
 	}
 	for _, w := range found.Machines.Workers {
 		fmt.Fprintf(term.Out, "the clients of %s share its link: %s up, %s down\n",
-			replaceUnprintable(w.Name), rate(float64(w.Up)), rate(float64(w.Down)))
+			display.ReplaceUnprintable(w.Name), rate(float64(w.Up)), rate(float64(w.Down)))
 	}
 	if found.IsNodeLinkAssumed {
 		warn("the workers' own links may have been the limit instead of the nodes': a run with aggregate.kind=fedasync may tell them apart")

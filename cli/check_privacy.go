@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"weir/cli/internal/display"
 	"weir/config"
 	"weir/privacy"
 )
@@ -63,7 +64,7 @@ func printPrivacyPlan(out io.Writer, cfg config.Config) (err error) {
 		rows = append(rows, []string{"hint", "a larger aggregate.separation needs less noise; lower clients.concurrency to allow it"})
 	}
 	fmt.Fprintf(out, "privacy.kind %s:\n", s.Kind)
-	for line := range strings.Lines(formatAligned(rows)) {
+	for line := range strings.Lines(display.FormatAligned(rows)) {
 		fmt.Fprint(out, "  ", line)
 	}
 	return nil

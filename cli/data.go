@@ -18,6 +18,7 @@ import (
 	"github.com/schollz/progressbar/v3"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/internal/words"
 	"weir/problem/learn/dataset"
 )
@@ -33,7 +34,7 @@ func (d dataFlag) formatDataFlag() string {
 	if d.Data == "data" || d.Data == os.Getenv("WEIR_DATA") {
 		return ""
 	}
-	return " --data " + shellQuote(d.Data)
+	return " --data " + display.ShellQuote(d.Data)
 }
 
 type dataCmd struct {
@@ -230,7 +231,7 @@ func (f dataFile) download(ctx context.Context, dir string, shown io.Writer) err
 // newDownloadBar shows the progress of the download of a file of size bytes; size is -1 if the
 // server does not report it.
 func newDownloadBar(out io.Writer, name string, size int64) io.Writer {
-	if !isTerminal(out) {
+	if !display.IsTerminal(out) {
 		fmt.Fprintf(out, "downloading %s\n", name)
 		return io.Discard
 	}

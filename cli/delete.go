@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"weir/cli/console"
+	"weir/cli/internal/remote"
 )
 
 type deleteCmd struct {
@@ -22,25 +23,25 @@ Example:
 
 // Run deletes the runs. It checks all addresses before it deletes the first run.
 func (c *deleteCmd) Run(ctx context.Context, term console.Terminal) error {
-	var runs []*serviceRun
+	var runs []*remote.Run
 	for _, address := range c.Addresses {
-		if !serviceAddressPattern.MatchString(address) {
+		if !remote.AddressPattern.MatchString(address) {
 			return console.Usagef("%s: must be the address of a submitted run, such as team:17", address)
 		}
-		f, err := findServiceRun(ctx, address)
+		f, err := remote.FindRun(ctx, address)
 		if err != nil {
 			return err
 		}
 		if !f.State.IsFinished() {
-			return console.Usagef("%s is %s; stop it first with weir stop %s", f.address(), f.State, f.address())
+			return console.Usagef("%s is %s; stop it first with weir stop %s", f.Address(), f.State, f.Address())
 		}
 		runs = append(runs, f)
 	}
 	for _, f := range runs {
-		if err := f.link.Call(ctx, f.apiPath("/delete"), true, nil); err != nil {
-			return refusalAsUsageError(err)
+		if err := f.Link.Call(ctx, f.APIPath("/delete"), true, nil); err != nil {
+			return remote.RefusalAsUsageError(err)
 		}
-		fmt.Fprintln(term.Out, f.address(), "is deleted")
+		fmt.Fprintln(term.Out, f.Address(), "is deleted")
 	}
 	return nil
 }

@@ -12,6 +12,9 @@ import (
 	"strings"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/remote"
+	"weir/cli/internal/runfolder"
 	"weir/config"
 	"weir/ledger"
 	"weir/problem"
@@ -61,12 +64,12 @@ func (c *evaluateCmd) Run(ctx context.Context, term console.Terminal) error {
 }
 
 func (c *evaluateCmd) evaluateModel(ctx context.Context, term console.Terminal) (*evaluation, error) {
-	isAddress := serviceAddressPattern.MatchString(c.Model) && !pathExists(c.Model, "")
+	isAddress := remote.AddressPattern.MatchString(c.Model) && !runfolder.PathExists(c.Model, "")
 	switch inService := isAddress || c.To != ""; {
 	case inService && c.Table != "":
 		return nil, console.Usagef("%s: sites evaluate on their own data; for a table on this machine, weir fetch the run first", c.Table)
 	case c.By != "" && c.Table == "":
-		return nil, console.Usagef("--by %s: needs a table: weir evaluate %s TABLE", c.By, shellQuote(c.Model))
+		return nil, console.Usagef("--by %s: needs a table: weir evaluate %s TABLE", c.By, display.ShellQuote(c.Model))
 	case inService:
 		return c.evaluateInService(ctx, term, isAddress)
 	case len(c.Sites) > 0:
@@ -78,7 +81,7 @@ func (c *evaluateCmd) evaluateModel(ctx context.Context, term console.Terminal) 
 	}
 	m, err := c.locateModel(c.Model)
 	if c.Config == "" && c.Table == "" && m.configPath != "" { // the run's own data may have moved with its project
-		if err := followMovedFiles(filepath.Dir(m.configPath), c.Data, term.Err); err != nil {
+		if err := runfolder.FollowMovedFiles(filepath.Dir(m.configPath), c.Data, term.Err); err != nil {
 			return nil, err
 		}
 		m, err = c.locateModel(c.Model)

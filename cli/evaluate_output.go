@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/internal/classify"
 	"weir/internal/json"
 	"weir/problem"
@@ -79,7 +80,7 @@ func (e *evaluation) printResults(term console.Terminal, asJSON bool) error {
 		}
 	}
 	for _, warning := range e.Warnings {
-		fmt.Fprintf(term.Err, "weir: warning: %s\n", replaceUnprintable(warning))
+		fmt.Fprintf(term.Err, "weir: warning: %s\n", display.ReplaceUnprintable(warning))
 	}
 	if asJSON {
 		text, err := json.Marshal(e)
@@ -91,7 +92,7 @@ func (e *evaluation) printResults(term console.Terminal, asJSON bool) error {
 	rows := [][]string{append([]string{"site", "rows"}, e.metricNames...)}
 	for i, data := range append(slices.Clone(e.Sites), e.evaluatedData) {
 		row := slices.Repeat([]string{"–"}, len(rows[0]))
-		if row[0] = replaceUnprintable(data.Name); i == len(e.Sites) {
+		if row[0] = display.ReplaceUnprintable(data.Name); i == len(e.Sites) {
 			row[0] = "all"
 		}
 		if data.Rows > 0 {
@@ -105,9 +106,9 @@ func (e *evaluation) printResults(term console.Terminal, asJSON bool) error {
 		rows = append(rows, row)
 	}
 	if len(e.Sites) < len(e.metricNames) { // the long names fit a terminal better as rows
-		rows = transpose(rows)
+		rows = display.Transpose(rows)
 	}
-	if err := printColumns(term.Out, rows); err != nil {
+	if err := display.PrintColumns(term.Out, rows); err != nil {
 		return err
 	}
 	matrix := report.ConfusionTable(classification)
@@ -116,11 +117,11 @@ func (e *evaluation) printResults(term console.Terminal, asJSON bool) error {
 	}
 	for _, row := range matrix {
 		for i := range row {
-			row[i] = replaceUnprintable(row[i])
+			row[i] = display.ReplaceUnprintable(row[i])
 		}
 	}
 	if fmt.Fprintln(term.Out); len(matrix) == 3 {
 		fmt.Fprintln(term.Out, "positive class:", matrix[2][0])
 	}
-	return printColumns(term.Out, matrix)
+	return display.PrintColumns(term.Out, matrix)
 }

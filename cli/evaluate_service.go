@@ -10,6 +10,8 @@ import (
 	"strconv"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/remote"
 	"weir/ledger"
 	"weir/record"
 )
@@ -49,13 +51,13 @@ func (c *evaluateCmd) evaluateInService(ctx context.Context, term console.Termin
 		return nil, err
 	}
 	if f.Began != 0 {
-		if err := f.download(ctx, dir); err != nil {
-			return nil, refusalAsUsageError(err)
+		if err := f.Download(ctx, dir); err != nil {
+			return nil, remote.RefusalAsUsageError(err)
 		}
 	}
 	s, _, err := record.ReadSummary(dir)
 	if err == nil && (s.StoppedBy != ledger.StoppedAfterEvaluation || s.Error != "") {
-		err = fmt.Errorf("the evaluation has no results: %s (weir logs %s says more)", f.statusLine(), address)
+		err = fmt.Errorf("the evaluation has no results: %s (weir logs %s says more)", f.StatusLine(), address)
 	}
 	return evaluationOfSummary(&s), err
 }
@@ -72,28 +74,28 @@ func (c *evaluateCmd) prepareFinishedRun(ctx context.Context, term console.Termi
 		return "", err
 	}
 	submission.resumeSource.modelPath = filepath.Join(tempDir, record.ResultFiles[0])
-	if err := f.downloadModel(ctx, submission.resumeSource.modelPath); err != nil {
-		return "", refusalAsUsageError(err)
+	if err := f.DownloadModel(ctx, submission.resumeSource.modelPath); err != nil {
+		return "", remote.RefusalAsUsageError(err)
 	}
 	if len(submission.Sites) == 0 {
-		submission.Sites, err = f.listRemainingSites(ctx)
+		submission.Sites, err = f.ListRemainingSites(ctx)
 	}
-	warnOfReplacedStart(term, cfg, f.address(), submission.resumeSource.bundleFolder)
+	warnOfReplacedStart(term, cfg, f.Address(), submission.resumeSource.bundleFolder)
 	return submission.resumeSource.modelPath, err
 }
 
 // waitForEvaluation waits until a run has finished, and says what it waits for.
-func waitForEvaluation(ctx context.Context, term console.Terminal, address string) (*serviceRun, error) {
-	f, err := findServiceRun(ctx, address)
+func waitForEvaluation(ctx context.Context, term console.Terminal, address string) (*remote.Run, error) {
+	f, err := remote.FindRun(ctx, address)
 	if err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(term.Err, "weir: the evaluation is run %s\n", address)
 	shown := ""
-	err = f.pollUntil(ctx, func() bool {
+	err = f.PollUntil(ctx, func() bool {
 		if f.Waits != shown && f.Waits != "" && !f.Undecided {
 			shown = f.Waits
-			fmt.Fprintf(term.Err, "weir: %s\n", replaceUnprintable(f.statusLine()))
+			fmt.Fprintf(term.Err, "weir: %s\n", display.ReplaceUnprintable(f.StatusLine()))
 		}
 		return f.State.IsFinished()
 	})

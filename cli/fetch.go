@@ -4,16 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 
 	"weir/cli/console"
+	"weir/cli/internal/remote"
+	"weir/cli/internal/runfolder"
 	"weir/record"
-	"weir/report"
-	"weir/service"
-	"weir/service/bundle"
-	"weir/service/member"
 )
 
 type fetchCmd struct {
@@ -51,7 +48,7 @@ func (c *fetchCmd) fetchRun(ctx context.Context, term console.Terminal, address 
 	if err != nil {
 		return err
 	}
-	folder, err := createRunFolder(c.Out, runsFolder, filepath.Base(f.Name))
+	folder, err := runfolder.Create(c.Out, runfolder.DefaultParent, filepath.Base(f.Name))
 	if err != nil {
 		return err
 	}
@@ -62,80 +59,32 @@ func (c *fetchCmd) fetchRun(ctx context.Context, term console.Terminal, address 
 		}
 	}
 	wasActive := f.State.IsActive()
-	saved, err := f.findNewestModel(ctx)
-	if !f.isAtSite() {
-		err = f.download(ctx, folder.Dir) // a run without a model still has logs
+	saved, err := f.FindNewestModel(ctx)
+	if !f.IsAtSite() {
+		err = f.Download(ctx, folder.Dir) // a run without a model still has logs
 	} else if err == nil {
-		err = f.downloadModel(ctx, model)
+		err = f.DownloadModel(ctx, model)
 	}
 	if err != nil {
-		return errors.Join(refusalAsUsageError(err), folder.Remove())
+		return errors.Join(remote.RefusalAsUsageError(err), folder.Remove())
 	}
 	if err := record.ExtractModelConfig(folder.Dir); err != nil {
 		fmt.Fprintf(term.Err, "warning: %v\n", err)
 	}
 	if _, err := os.Stat(model); wasActive && err == nil {
-		fmt.Fprintf(term.Err, "weir: %s has not finished; its model is that of version %d\n", f.address(), saved.Version)
+		fmt.Fprintf(term.Err, "weir: %s has not finished; its model is that of version %d\n", f.Address(), saved.Version)
 	} else if wasActive {
-		fmt.Fprintf(term.Err, "weir: %s has not finished, and has no saved model yet\n", f.address())
+		fmt.Fprintf(term.Err, "weir: %s has not finished, and has no saved model yet\n", f.Address())
 	}
 	fmt.Fprintln(term.Out, folder.Dir)
 	return folder.Close()
 }
 
 // findStartedRun is like findServiceRun, but fails for a run that has never started.
-func findStartedRun(ctx context.Context, address string) (*serviceRun, error) {
-	f, err := findServiceRun(ctx, address)
+func findStartedRun(ctx context.Context, address string) (*remote.Run, error) {
+	f, err := remote.FindRun(ctx, address)
 	if err == nil && f.Began == 0 {
-		err = console.Usagef("%s: there is nothing to fetch", f.statusLine())
+		err = console.Usagef("%s: there is nothing to fetch", f.StatusLine())
 	}
 	return f, err
-}
-
-// download copies the record of a run into dir. For a run of a remote service it also downloads the
-// submitted files, which the config refers to, and the logs of all machines, and writes the report.
-func (f *serviceRun) download(ctx context.Context, dir string) error {
-	part := filepath.Join(dir, ".part")
-	defer os.RemoveAll(part) //nolint:errcheck // the wanted files have been moved out
-	get := func(path string, take bundle.UnpackMode) error {
-		err := f.link.TryServers(ctx, func(server service.Member, _ int) error {
-			body, err := f.link.Send(ctx, server, http.MethodGet, path, nil)
-			if err != nil {
-				return err
-			}
-			defer body.Close()
-			if err := errors.Join(os.RemoveAll(part), os.Mkdir(part, 0o777)); err != nil {
-				return err
-			}
-			return bundle.Unpack(body, part, take)
-		})
-		came, _ := os.ReadDir(part) //nolint:errcheck // if this fails, err has the cause
-		for _, e := range came {
-			if err == nil && e.Name() != bundle.LaunchOptionsFile {
-				err = os.Rename(filepath.Join(part, e.Name()), filepath.Join(dir, e.Name()))
-			}
-		}
-		return err
-	}
-	err := get(f.apiPath("/record?whole"), bundle.UnpackRecord)
-	if member.HasStatus(err, http.StatusNotFound) {
-		err = get(f.apiPath("/record"), bundle.UnpackRecord)
-	}
-	if err != nil || f.link.Membership().Service == service.LocalName {
-		return err
-	}
-	if err := get("/bundles/"+f.Bundle, bundle.UnpackProgram); err != nil {
-		return err
-	}
-	if _, err := newLogMirror(f, dir).update(ctx); err != nil {
-		return err
-	}
-	if err := record.AddRefusals(dir, siteRefusalsPattern.FindString(f.Result)); err != nil {
-		return err
-	}
-	loaded, err := record.Open(dir)
-	if err != nil {
-		return err
-	}
-	return report.WriteFile(filepath.Join(dir, record.ReportFile), []*record.Loaded{loaded}, nil)
 }

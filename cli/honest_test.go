@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"weir/cli/internal/sweep"
 	"weir/config"
 	"weir/internal/suite"
 	"weir/ledger"
@@ -33,12 +34,12 @@ func TestHonestUpdatesAreNotTooLarge_Full(t *testing.T) {
 	}
 	for _, file := range files {
 		t.Run(strings.TrimPrefix(file, "../configs/"), func(t *testing.T) {
-			s, err := readSweep(file)
+			s, err := sweep.ReadSpec(file)
 			if err != nil {
 				t.Fatal(err)
 			}
 			s.Seeds = seeds
-			configs, err := (&sweepCmd{File: file}).expandConfigs(s)
+			configs, err := s.ExpandConfigs(file, nil, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,19 +1,18 @@
 package cli
 
 import (
-	_ "embed" // for the starter files
+	_ "embed"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"weir/cli/console"
+	"weir/cli/internal/flower"
 	"weir/config"
 )
 
@@ -40,12 +39,12 @@ Example:
 
 // Run writes the starter files. It writes nothing if any of them exists.
 func (c *initCmd) Run(term console.Terminal) error {
-	if dir, found := findFlowerAppFolder(c.Dir); found && isFlowerProject(dir) {
-		return writeFlowerStarterConfig(term, dir)
+	if dir, found := flower.FindAppFolder(c.Dir); found && flower.IsProject(dir) {
+		return flower.WriteStarterConfig(term, dir)
 	}
 	in := func(name string) string { return filepath.Join(c.Dir, name) }
 	self, _ := os.Executable() //nolint:errcheck // on failure, the commands on PATH are used
-	trainConfig := strings.Replace(starterConfigYAML, "[python,", "["+pythonCommand(self)+",", 1)
+	trainConfig := strings.Replace(starterConfigYAML, "[python,", "["+flower.PythonCommand(self)+",", 1)
 	files := map[string]string{"quickstart.yaml": config.Quickstart, "train.py": starterTrainerSource, "train.yaml": trainConfig}
 	names := slices.Sorted(maps.Keys(files))
 	for _, name := range names {
@@ -64,46 +63,6 @@ func (c *initCmd) Run(term console.Terminal) error {
 	_, err := fmt.Fprintf(term.Out, `wrote %s, %s and %s
 next: %[4]s sim %[1]s    a built-in model
       %[4]s sim %[2]s         your own, in PyTorch: change %[3]s
-`, in("quickstart.yaml"), in("train.yaml"), in("train.py"), weirCommand(self))
+`, in("quickstart.yaml"), in("train.yaml"), in("train.py"), flower.WeirCommand(self))
 	return err
-}
-
-// pythonCommand returns, as a YAML value, the Python interpreter that has the package weir. pip
-// installs the executable self beside that interpreter, which is not on PATH unless its environment
-// is activated. A plain name is preferred where it works, since the config is then portable.
-func pythonCommand(self string) string {
-	names := []string{"python", "python3"}
-	if target, err := filepath.EvalSymlinks(self); err == nil { // pipx installs a symlink to the executable
-		for _, name := range names {
-			beside, err := exec.LookPath(filepath.Join(filepath.Dir(target), name))
-			if err != nil {
-				continue
-			}
-			// Compare folders, since the interpreters of all environments link to the same file.
-			if found, err := exec.LookPath(name); err == nil && isSameFile(filepath.Dir(found), filepath.Dir(beside)) {
-				return name
-			}
-			return strconv.Quote(beside)
-		}
-	}
-	for _, name := range names {
-		if _, err := exec.LookPath(name); err == nil {
-			return name
-		}
-	}
-	return names[0]
-}
-
-// weirCommand returns the shell word that starts the executable self.
-func weirCommand(self string) string {
-	if found, err := exec.LookPath("weir"); self == "" || err == nil && isSameFile(found, self) {
-		return "weir"
-	}
-	return shellQuote(self)
-}
-
-func isSameFile(a, b string) bool {
-	first, errFirst := os.Stat(a)
-	second, errSecond := os.Stat(b)
-	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"weir/cli/internal/flower"
 	"weir/config"
 )
 
@@ -63,7 +64,7 @@ func TestInitFindsPython(t *testing.T) {
 		{"no Python yet", "go/weir", "go", "python"},
 	} {
 		t.Setenv("PATH", in(c.path))
-		if got := pythonCommand(in(c.self)); got != c.want {
+		if got := flower.PythonCommand(in(c.self)); got != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
 		}
 	}

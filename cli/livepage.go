@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"weir/cli/internal/display"
 	"weir/record"
 	"weir/report"
 )
@@ -15,12 +16,12 @@ const liveReportRefreshInterval = 5 * time.Second
 // liveReportPage keeps the report of a running simulation up to date, using at most 2% of the time.
 type liveReportPage struct {
 	runRecord     *record.Run
-	progress      *progressDisplay
+	progress      *display.Progress
 	nextRefresh   time.Time
 	pathAnnounced bool
 }
 
-func newLiveReportPage(rec *record.Run, show *progressDisplay) *liveReportPage {
+func newLiveReportPage(rec *record.Run, show *display.Progress) *liveReportPage {
 	return &liveReportPage{runRecord: rec, progress: show, nextRefresh: time.Now().Add(liveReportRefreshInterval)}
 }
 
@@ -33,7 +34,7 @@ func (l *liveReportPage) refresh() {
 	}
 	if l.runRecord.Flush() == nil && report.WriteRunning(l.runRecord.Dir) == nil && !l.pathAnnounced {
 		l.pathAnnounced = true
-		l.progress.printLine(filepath.Join(l.runRecord.Dir, record.ReportFile) + " is updated during the run: open it in a browser")
+		l.progress.PrintLine(filepath.Join(l.runRecord.Dir, record.ReportFile) + " is updated during the run: open it in a browser")
 	}
 	l.nextRefresh = time.Now().Add(max(liveReportRefreshInterval, 50*time.Since(began)))
 }

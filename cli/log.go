@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"weir/cli/internal/display"
 	"weir/internal/capacity"
 	"weir/internal/supervise"
 	"weir/worker"
@@ -25,7 +26,7 @@ func (f logFlags) newLogger(out io.Writer, asJSON bool) *zap.Logger {
 	switch {
 	case asJSON:
 		encoder = zapcore.NewJSONEncoder(encoding)
-	case isTerminal(out):
+	case display.IsTerminal(out):
 		level = zapcore.WarnLevel
 	}
 	if f.LogLevel != "" {

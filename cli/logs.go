@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"weir/cli/console"
+	"weir/cli/internal/remote"
 	"weir/internal/dirlock"
 	"weir/internal/logline"
 )
@@ -33,29 +34,26 @@ Examples:
   weir logs runs/quickstart-1 node-1 node-2 --follow`
 }
 
-// logPollInterval is the time between two polls for new log lines.
-const logPollInterval = 200 * time.Millisecond
-
 // Run prints the logs.
 func (c *logsCmd) Run(ctx context.Context, term console.Terminal) error {
 	works := func() (bool, error) {
 		free, err := dirlock.IsUnlocked(c.Dir)
 		return !free, err
 	}
-	if isServiceAddress(c.Dir) {
-		f, err := findServiceRun(ctx, c.Dir)
+	if remote.IsAddress(c.Dir) {
+		f, err := remote.FindRun(ctx, c.Dir)
 		if err != nil {
 			return err
 		}
 		if f.Began == 0 && (!c.Follow || f.State.IsFinished()) {
-			return console.Usagef("%s", f.statusLine())
+			return console.Usagef("%s", f.StatusLine())
 		}
 		if c.Dir, err = os.MkdirTemp("", "weir-logs-"); err != nil {
 			return err
 		}
 		defer os.RemoveAll(c.Dir) //nolint:errcheck // in the system's temporary folder
-		m := newLogMirror(f, c.Dir)
-		c.isServiceRun, works = true, func() (bool, error) { return m.update(ctx) }
+		m := remote.NewLogMirror(f, c.Dir)
+		c.isServiceRun, works = true, func() (bool, error) { return m.Update(ctx) }
 	}
 	var logs []*processLog
 	defer func() {
@@ -87,7 +85,7 @@ func (c *logsCmd) Run(ctx context.Context, term console.Terminal) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(logPollInterval):
+		case <-time.After(remote.LogPollInterval):
 		}
 	}
 }

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"path/filepath"
-	"strings"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/remote"
 	"weir/service"
 	"weir/service/member"
 )
@@ -34,8 +34,8 @@ Examples:
 
 // Run prints an invitation.
 func (c *inviteCmd) Run(ctx context.Context, term console.Terminal) error {
-	l, err := connectToService(service.LocalName)
-	if errors.Is(err, errNoService) {
+	l, err := remote.Connect(service.LocalName)
+	if errors.Is(err, remote.ErrNoService) {
 		return console.Usagef("no server is running on this machine: run weir invite on a server, or start one with weir serve --host NAME")
 	} else if err != nil {
 		return err
@@ -43,25 +43,12 @@ func (c *inviteCmd) Run(ctx context.Context, term console.Terminal) error {
 	i := member.NewInvitation(c.Name, l.Membership().Me)
 	hashed := service.Invitation{Name: c.Name, Role: c.Role, Secret: member.HashSecret(i.Secret)}
 	if err := l.Call(ctx, "/invitations", hashed, nil); err != nil {
-		return refusalAsUsageError(err)
+		return remote.RefusalAsUsageError(err)
 	}
 	command := map[service.Role]string{
 		service.RoleSite: "join", service.RoleSubmitter: "login", service.RoleServer: "serve --host HOST --join",
 	}
 	_, err = fmt.Fprintf(term.Out, "weir %s '%s'\n", command[c.Role], i)
-	return err
-}
-
-// refusalAsUsageError turns a server's refusal into a usage error. Other errors pass through,
-// including that of a service without a leader.
-func refusalAsUsageError(err error) error {
-	if r := (*member.StatusError)(nil); errors.As(err, &r) && r.Status != http.StatusServiceUnavailable {
-		lines := strings.Split(r.Text, "\n")
-		for i := range lines {
-			lines[i] = replaceUnprintable(lines[i])
-		}
-		return console.Usagef("%s", strings.Join(lines, "\n"))
-	}
 	return err
 }
 
@@ -84,28 +71,28 @@ Examples:
 
 // Run lists the members, or revokes one.
 func (c *membersCmd) Run(ctx context.Context, term console.Terminal) error {
-	l, err := connectToService(c.Service)
+	l, err := remote.Connect(c.Service)
 	if err != nil {
 		return err
 	}
 	if c.Page && c.Revoke == "" {
 		var address string
 		if err := l.Call(ctx, "/page", nil, &address); err != nil {
-			return refusalAsUsageError(err)
+			return remote.RefusalAsUsageError(err)
 		}
-		_, err = fmt.Fprintln(term.Out, replaceUnprintable(address))
+		_, err = fmt.Fprintln(term.Out, display.ReplaceUnprintable(address))
 		return err
 	}
 	if c.Revoke != "" {
 		if err := l.CallLongRunning(ctx, "/members/"+url.PathEscape(c.Revoke)+"/revoke", true, nil); err != nil {
-			return refusalAsUsageError(err)
+			return remote.RefusalAsUsageError(err)
 		}
 		_, err := fmt.Fprintf(term.Out, "%s is no longer a member of %s\n", c.Revoke, l.Membership().Service)
 		return err
 	}
 	var all []service.MemberStatus
 	if err := l.Call(ctx, "/members", nil, &all); err != nil {
-		return refusalAsUsageError(err)
+		return remote.RefusalAsUsageError(err)
 	}
 	if c.JSON {
 		return console.PrintJSON(term.Out, all)
@@ -123,7 +110,7 @@ func (c *membersCmd) Run(ctx context.Context, term console.Terminal) error {
 		}
 		rows = append(rows, []string{m.Name, string(m.Role), m.Says, build, m.Key, more})
 	}
-	return printColumns(term.Out, rows)
+	return display.PrintColumns(term.Out, rows)
 }
 
 type loginCmd struct {
@@ -141,7 +128,7 @@ Example:
 
 // Run registers the user as a member who may submit runs.
 func (c *loginCmd) Run(ctx context.Context, term console.Terminal) error {
-	dir, err := serviceFolder()
+	dir, err := remote.ServiceFolder()
 	if err != nil {
 		return err
 	}
@@ -150,9 +137,9 @@ func (c *loginCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	umask(0o077)
-	l, err := member.Join(ctx, filepath.Join(dir, loginsFolder, v.Name), c.Invitation, service.Member{Role: service.RoleSubmitter})
+	l, err := member.Join(ctx, filepath.Join(dir, remote.LoginsFolder, v.Name), c.Invitation, service.Member{Role: service.RoleSubmitter})
 	if err != nil {
-		return refusalAsUsageError(err)
+		return remote.RefusalAsUsageError(err)
 	}
 	me := l.Membership().Me
 	_, err = fmt.Fprintf(term.Out, "logged in as %s to %s; sites know you as %s:%s; weir submit CONFIG adds a run\n",

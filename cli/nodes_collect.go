@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/runfolder"
 	"weir/cli/local"
 	"weir/config"
 	"weir/internal/atomicfile"
@@ -43,7 +45,7 @@ func (c *nodesCollectCmd) Run(term console.Terminal) error {
 	if err := local.AssembleFetched(incoming); err != nil {
 		return c.keepFetchedFiles(incoming, err)
 	}
-	if err := errors.Join(moveProjectPaths(incoming, origins), followMovedFiles(incoming, "", io.Discard)); err != nil {
+	if err := errors.Join(moveProjectPaths(incoming, origins), runfolder.FollowMovedFiles(incoming, "", io.Discard)); err != nil {
 		return err
 	}
 	loaded, err := record.Open(incoming)
@@ -64,7 +66,7 @@ func (c *nodesCollectCmd) Run(term console.Terminal) error {
 		state = "has ended at"
 	}
 	_, err = fmt.Fprintf(term.Out, "the run %s %s version %d: weir report %s\n",
-		loaded.Setting("name"), state, loaded.Summary.Versions, shellQuote(c.Dir))
+		loaded.Setting("name"), state, loaded.Summary.Versions, display.ShellQuote(c.Dir))
 	return err
 }
 
@@ -72,7 +74,7 @@ func (c *nodesCollectCmd) Run(term console.Terminal) error {
 // they show why. They go into a folder of their own if c.Dir holds a collected run.
 func (c *nodesCollectCmd) keepFetchedFiles(incoming string, cause error) error {
 	to := c.Dir
-	if pathExists(c.Dir, collectedListFile) {
+	if runfolder.PathExists(c.Dir, collectedListFile) {
 		to = filepath.Join(c.Dir, "failed")
 	}
 	entries, err := os.ReadDir(incoming)
@@ -102,7 +104,7 @@ func (c *nodesCollectCmd) makeRoom(term console.Terminal, incoming, name string)
 		names = append(names, e.Name())
 	}
 	for _, n := range names {
-		if n != local.FetchedFolder && !strings.HasSuffix(n, ".log") && pathExists(c.Dir, n) && !slices.Contains(collected, n) {
+		if n != local.FetchedFolder && !strings.HasSuffix(n, ".log") && runfolder.PathExists(c.Dir, n) && !slices.Contains(collected, n) {
 			fmt.Fprintf(term.Err, "weir: warning: %s has its own %s, so it gets only the logs and the nodes' records: for a run folder, choose another --out\n",
 				c.Dir, n)
 			return errForeignFile
@@ -130,12 +132,12 @@ func (c *nodesCollectCmd) listCollected() []string {
 
 // moveAside moves a collected run into a new folder below earlierRunsFolder.
 func (c *nodesCollectCmd) moveAside(term console.Terminal, collected []string, name string) error {
-	to, err := nextRunFolder(filepath.Join(c.Dir, earlierRunsFolder), name)
+	to, err := runfolder.NextRunFolder(filepath.Join(c.Dir, earlierRunsFolder), name)
 	if err == nil {
 		err = os.MkdirAll(to, 0o777)
 	}
 	for _, n := range append(collected, collectedListFile) {
-		if err == nil && pathExists(c.Dir, n) {
+		if err == nil && runfolder.PathExists(c.Dir, n) {
 			err = os.Rename(filepath.Join(c.Dir, n), filepath.Join(to, n))
 		}
 	}
@@ -203,7 +205,7 @@ func moveProjectPaths(dir string, origins map[string]string) error {
 	}
 	text, err = config.MoveRunPaths(text, func(_, path string) string {
 		for there, here := range origins {
-			if rest, found := cutPathPrefix(path, there); found && pathExists(here, "") {
+			if rest, found := runfolder.CutPathPrefix(path, there); found && runfolder.PathExists(here, "") {
 				return here + rest
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"weir/cli/console"
+	"weir/cli/internal/runfolder"
 	"weir/config"
 	"weir/service/bundle"
 	"weir/transport"
@@ -71,7 +72,7 @@ var (
 func isKeyOrResult(root, path string) bool {
 	markers := slices.Concat(secretKeyFiles, resultMarkers)
 	for dir := filepath.Dir(path); len(dir) > len(root); dir = filepath.Dir(dir) {
-		if slices.ContainsFunc(markers, func(name string) bool { return pathExists(dir, name) }) {
+		if slices.ContainsFunc(markers, func(name string) bool { return runfolder.PathExists(dir, name) }) {
 			return true
 		}
 	}

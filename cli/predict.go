@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/sweep"
 	"weir/internal/words"
 	"weir/measure"
 	"weir/problem"
@@ -56,7 +58,7 @@ func (c *predictCmd) Run(ctx context.Context, term console.Terminal) error {
 	if p.Target, err = parseMetricTarget(c.Target); err != nil {
 		return err
 	}
-	if err := validateMetricTarget(p.Target, c.Configs[0], append(c.Set, "clients.file="+c.Machines)); err != nil {
+	if err := sweep.ValidateMetricTarget(p.Target, c.Configs[0], append(c.Set, "clients.file="+c.Machines)); err != nil {
 		return err
 	}
 	if m := all[0].Config.Clients.Machines; m.Nodes.Link == 0 && all[0].Config.Clients.Count > len(m.Clients) && m.Clients[0].Worker != "" {
@@ -64,10 +66,10 @@ func (c *predictCmd) Run(ctx context.Context, term console.Terminal) error {
 			"weir: warning: %s has no bandwidth for the nodes' links, which %d clients may fill: add nodes: {count: N, link: RATE}\n",
 			c.Machines, all[0].Config.Clients.Count)
 	}
-	progress := newProgressDisplay(term.Err, all[0].Config, c.Quiet)
-	p.Progress = progress.trackSimulations(func(measure.Candidate) float64 { return 1 / float64(len(all)*c.Seeds) })
+	progress := display.NewProgress(term.Err, all[0].Config, c.Quiet)
+	p.Progress = progress.TrackSimulations(func(measure.Candidate) float64 { return 1 / float64(len(all)*c.Seeds) })
 	found, err := p.Predict(ctx, all)
-	progress.clearLine()
+	progress.ClearLine()
 	if err != nil {
 		return err
 	}
@@ -95,22 +97,22 @@ func (c *predictCmd) Run(ctx context.Context, term console.Terminal) error {
 
 // loadCandidateConfigs loads the configs, each with its variants from --over.
 func (c *predictCmd) loadCandidateConfigs() (all []measure.Candidate, err error) {
-	over, err := parseGrid(c.Over)
+	over, err := sweep.ParseGrid(c.Over)
 	if err != nil {
 		return nil, err
 	}
-	sets, err := withMeasuredMachines(c.Machines, c.Set, c.Over)
+	sets, err := sweep.WithMeasuredMachines(c.Machines, c.Set, c.Over)
 	if err != nil {
 		return nil, err
 	}
 	names := labelConfigs(c.Configs)
 	for i, path := range c.Configs {
-		some, err := loadVariants(path, sets, over)
+		some, err := sweep.LoadVariants(path, sets, over)
 		if err != nil {
 			return nil, err
 		}
 		for _, v := range some {
-			name := cmp.Or(v.name(), names[i])
+			name := cmp.Or(v.Name(), names[i])
 			if name != names[i] && len(c.Configs) > 1 {
 				name = names[i] + " " + name
 			}
@@ -220,7 +222,7 @@ func printWhatIf(term console.Terminal, f *report.Forecast) error {
 }
 
 func printRows(term console.Terminal, rows [][]string) error {
-	text := chooseTableLayout(terminalWidth(term.Out), formatAligned(rows), formatAligned(transpose(rows)), formatRowsAsLists(rows))
+	text := display.ChooseTableLayout(display.TerminalWidth(term.Out), display.FormatAligned(rows), display.FormatAligned(display.Transpose(rows)), display.FormatRowsAsLists(rows))
 	_, err := fmt.Fprint(term.Out, text)
 	return err
 }

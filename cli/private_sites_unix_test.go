@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/cli/internal/remote"
 	"weir/internal/faketrainer"
 )
 
@@ -94,7 +95,7 @@ func TestASitesLimitsOnItsTableReachItsWorker(t *testing.T) {
 	for i := range 20 * 12 {
 		table += fmt.Sprintf("SECRETid%d,SECRET%[1]d,ward%d,SECRETinsurer%[3]d,%[3]d\n", i/12, i%3, i%2)
 	}
-	write(t, filepath.Join(m.dir, "a", siteFolder, "data", "train.csv"), table)
+	write(t, filepath.Join(m.dir, "a", remote.SiteFolder, "data", "train.csv"), table)
 	write(t, filepath.Join(m.dir, "own", "run.yaml"),
 		"problem: {dataset: 'own:train.csv', categories: columns}\nclients: {count: 1}\nstop: {versions: 2}")
 	run := m.must("ada", "submit", "own/run.yaml", "--quiet")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/config"
 	"weir/coordinator/raftlog"
 	"weir/coordinator/replay"
@@ -45,7 +46,7 @@ func (c *replayCmd) Run(ctx context.Context, term console.Terminal) error {
 	}
 	last := time.Now()
 	r, err := replay.Run(ctx, cfg, logs, func(at replay.Result) {
-		if time.Since(last) >= progressLineInterval {
+		if time.Since(last) >= display.ProgressLineInterval {
 			last = time.Now()
 			fmt.Fprintf(term.Err, "version %d, %d of %d digests checked\n", at.Versions, at.Checked, at.Versions)
 		}

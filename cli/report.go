@@ -12,10 +12,11 @@ import (
 	"strings"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/remote"
+	"weir/cli/internal/runfolder"
 	"weir/record"
 	"weir/report"
-	"weir/service/keeper"
-	"weir/service/member"
 )
 
 type reportCmd struct {
@@ -41,7 +42,7 @@ Examples:
 
 // Run compares the runs and writes their HTML report.
 func (c *reportCmd) Run(ctx context.Context, term console.Terminal) error {
-	if slices.ContainsFunc(c.Dirs, isServiceAddress) {
+	if slices.ContainsFunc(c.Dirs, remote.IsAddress) {
 		tempDir, err := os.MkdirTemp("", "weir-report-")
 		if err != nil {
 			return err
@@ -68,7 +69,7 @@ func (c *reportCmd) Run(ctx context.Context, term console.Terminal) error {
 		return console.PrintJSON(term.Out, comparison)
 	}
 	if c.LaTeX {
-		_, err := io.WriteString(term.Out, formatLaTeX(comparison.Table()))
+		_, err := io.WriteString(term.Out, display.FormatLaTeX(comparison.Table()))
 		return err
 	}
 	if c.CSV {
@@ -84,8 +85,8 @@ func (c *reportCmd) Run(ctx context.Context, term console.Terminal) error {
 		}
 	}
 	if r := comparison.Runs[0]; one != nil && c.Target == "" && c.Out == "" && (r.DescribeFailure() == "" || r.Unsettled != "") {
-		if j, err := loadFinishedRun(one); err == nil { // this fails for a config that an earlier build wrote
-			return j.printSummary(term, one, false, false)
+		if j, err := runfolder.LoadFinished(one); err == nil { // this fails for a config that an earlier build wrote
+			return printSummary(term, j, one, false, false)
 		}
 	}
 	if err := printComparison(term.Out, comparison); err != nil {
@@ -111,7 +112,7 @@ func printMachines(out io.Writer, r report.ComparedRun, s *record.Summary) error
 		lines = append(lines, fmt.Sprintf("! and %d more, in summary.json", more))
 	}
 	for _, line := range toPlainText(lines) {
-		fmt.Fprintln(out, replaceUnprintable(line))
+		fmt.Fprintln(out, display.ReplaceUnprintable(line))
 	}
 	for _, rows := range [][][]string{r.WorkerTable(), report.NodeTable(s.Nodes)} {
 		if rows == nil {
@@ -123,7 +124,7 @@ func printMachines(out io.Writer, r report.ComparedRun, s *record.Summary) error
 		for i := range rows[0] {
 			rows[0][i] = strings.ToUpper(rows[0][i])
 		}
-		if err := printColumns(out, rows); err != nil {
+		if err := display.PrintColumns(out, rows); err != nil {
 			return err
 		}
 	}
@@ -135,14 +136,14 @@ func printMachines(out io.Writer, r report.ComparedRun, s *record.Summary) error
 // The report of a single run, such as team:17, is then written to team-17.html.
 func (c *reportCmd) downloadServiceRuns(ctx context.Context, tempDir string) error {
 	for i, address := range c.Dirs {
-		if !isServiceAddress(address) {
+		if !remote.IsAddress(address) {
 			continue
 		}
 		f, err := findStartedRun(ctx, address)
 		if err != nil {
 			return err
 		}
-		name := strings.Replace(f.address(), ":", "-", 1)
+		name := strings.Replace(f.Address(), ":", "-", 1)
 		if len(c.Dirs) == 1 && c.outputPath() != c.Out {
 			c.Out = name + ".html"
 		}
@@ -152,31 +153,15 @@ func (c *reportCmd) downloadServiceRuns(ctx context.Context, tempDir string) err
 		} else if err != nil {
 			return err
 		}
-		f.findNewestModel(ctx) //nolint:errcheck // only brings the summary up to date; the rows are enough for a report
-		if err := f.download(ctx, c.Dirs[i]); err != nil {
-			return refusalAsUsageError(err)
+		f.FindNewestModel(ctx) //nolint:errcheck // only brings the summary up to date; the rows are enough for a report
+		if err := f.Download(ctx, c.Dirs[i]); err != nil {
+			return remote.RefusalAsUsageError(err)
 		}
-		if err := f.relativizeConfig(c.Dirs[i]); err != nil {
+		if err := f.RelativizeConfig(c.Dirs[i]); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// relativizeConfig removes the run's own folder in the local queue from the paths in a downloaded
-// config. Otherwise all runs would seem to differ in their files, and seeds would not be pooled.
-func (f *serviceRun) relativizeConfig(dir string) error {
-	queue, err := serviceFolder()
-	if err != nil {
-		return err
-	}
-	path := filepath.Join(dir, record.ConfigFile)
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	prefix := filepath.Join(keeper.RunFolder(queue, f.Number), member.BundleFolder) + string(filepath.Separator)
-	return os.WriteFile(path, []byte(strings.ReplaceAll(string(text), prefix, "")), 0o666)
 }
 
 // writeComparison reads the runs and writes their report. A single run is also returned as single.
@@ -245,7 +230,7 @@ func (c *reportCmd) outputPath() string {
 // printComparison prints one line per metric, and lists the runs that did not end normally.
 func printComparison(out io.Writer, c report.Comparison) error {
 	rows := c.Table()
-	if err := printSideBySide(out, rows); err != nil {
+	if err := display.PrintSideBySide(out, rows); err != nil {
 		return err
 	}
 	differs := func(row []string) bool { return !slices.Equal(row[1:], rows[1][1:]) }

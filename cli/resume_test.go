@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/record"
 )
 
@@ -27,7 +28,7 @@ func (i interrupter) Write(b []byte) (int, error) {
 }
 
 func TestAResumedRunEndsWithTheSameBits(t *testing.T) {
-	progressLineInterval = 0
+	display.ProgressLineInterval = 0
 	dir := t.TempDir()
 	config := filepath.Join(dir, "small.yaml")
 	err := os.WriteFile(config, []byte("problem: {model: {kind: logistic}}\nclients: {count: 12, concurrency: 6}\nstop: {versions: 12}\n"+

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"weir/cli/console"
+	"weir/cli/internal/remote"
 	"weir/config"
 	"weir/internal/dirlock"
 	"weir/internal/words"
@@ -80,7 +81,7 @@ func (c *serveCmd) Run(ctx context.Context, term console.Terminal) error {
 	if c.Retention != 0 && c.Retention < time.Second {
 		return console.Usagef("--retention %v: must be at least 1s, such as 720h for 30 days", c.Retention)
 	}
-	dir, err := serviceFolder()
+	dir, err := remote.ServiceFolder()
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"weir/cli/internal/remote"
 	"weir/internal/suite"
 	"weir/record"
 	"weir/service"
@@ -260,7 +261,7 @@ func TestUpgradeUnderARun_Long(t *testing.T) {
 		t.Errorf("the run had the processes %v, and has %v", before, after)
 	}
 	programOf := func(site, run string) string {
-		pid, _ := os.ReadFile(filepath.Join(m.dir, site, siteFolder, "runs", run, ".pid"))
+		pid, _ := os.ReadFile(filepath.Join(m.dir, site, remote.SiteFolder, "runs", run, ".pid"))
 		program, _ := os.Readlink("/proc/" + strings.TrimSpace(string(pid)) + "/exe")
 		name, _ := os.ReadFile(filepath.Join(filepath.Dir(program), "name"))
 		return strings.TrimSpace(string(name))

@@ -4,16 +4,13 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"strings"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/record"
 	"weir/report"
 )
-
-// siteRefusalsPattern matches the part of a service run's result that names the refusing sites.
-var siteRefusalsPattern = regexp.MustCompile(`\b[^;]* refused the run( \(.*\))?`)
 
 // printSites prints which sites took part in a run, and the results of each.
 func printSites(out io.Writer, s *record.Summary) error {
@@ -21,11 +18,11 @@ func printSites(out io.Writer, s *record.Summary) error {
 	if rows == nil {
 		return nil
 	}
-	fmt.Fprintln(out, replaceUnprintable(s.SitesHeadline()))
+	fmt.Fprintln(out, display.ReplaceUnprintable(s.SitesHeadline()))
 	for _, row := range rows {
-		row[0] = "  " + replaceUnprintable(row[0])
+		row[0] = "  " + display.ReplaceUnprintable(row[0])
 	}
-	return printColumns(out, rows)
+	return display.PrintColumns(out, rows)
 }
 
 // formatClassMetrics lists the final values of a built-in classifier's further metrics.

@@ -14,11 +14,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
-	"unicode"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/remote"
 	"weir/cli/local"
 	"weir/config"
 	"weir/coordinator/web"
@@ -39,7 +39,7 @@ type queryFlags struct {
 // connect returns a client for the nodes that the flags select, and their current status. For a
 // submitted run it also returns the URL of the run's live page.
 func (f queryFlags) connect(ctx context.Context) (a *web.StatusClient, s web.Status, page string, err error) {
-	if isServiceAddress(f.Folder) && len(f.At) == 0 {
+	if remote.IsAddress(f.Folder) && len(f.At) == 0 {
 		return connectToServiceRun(ctx, f.Folder)
 	}
 	if a, err = f.newClient(); err == nil {
@@ -53,21 +53,21 @@ func (f queryFlags) connect(ctx context.Context) (a *web.StatusClient, s web.Sta
 const runStartTimeout = 10 * time.Second
 
 func connectToServiceRun(ctx context.Context, address string) (a *web.StatusClient, s web.Status, page string, err error) {
-	f, err := findServiceRun(ctx, address)
+	f, err := remote.FindRun(ctx, address)
 	if err != nil {
 		return nil, s, "", err
 	}
-	card := f.link.Membership()
+	card := f.Link.Membership()
 	if !f.IsAccessibleBy(card.Me) {
 		return nil, s, "", console.Usagef("%s is a run of %s, and you are %s", address, f.By, card.Me.Name)
 	}
 	var urls []string
 	for _, server := range card.Servers {
-		urls = append(urls, member.URL(server)+f.apiPath("/live"))
+		urls = append(urls, member.URL(server)+f.APIPath("/live"))
 	}
-	a, began := web.NewStatusClientWithTransport(urls, "", f.link.Transport), time.Now()
+	a, began := web.NewStatusClientWithTransport(urls, "", f.Link.Transport), time.Now()
 	var unanswered error
-	err = f.pollUntil(ctx, func() bool {
+	err = f.PollUntil(ctx, func() bool {
 		if !f.State.IsActive() {
 			return f.State.IsFinished() || !f.Undecided || time.Since(began) > runStartTimeout
 		}
@@ -75,10 +75,10 @@ func connectToServiceRun(ctx context.Context, address string) (a *web.StatusClie
 		return unanswered == nil || time.Since(began) > runStartTimeout
 	})
 	if err == nil && !f.State.IsActive() {
-		err = console.Usagef("%s", f.statusLine())
+		err = console.Usagef("%s", f.StatusLine())
 	}
 	if err = cmp.Or(err, unanswered); err == nil {
-		f.link.Call(ctx, f.apiPath("/page"), nil, &page) //nolint:errcheck // the status is useful without the page's URL
+		f.Link.Call(ctx, f.APIPath("/page"), nil, &page) //nolint:errcheck // the status is useful without the page's URL
 	}
 	return a, s, page, err
 }
@@ -215,7 +215,7 @@ func (c *statusCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err := printStatus(term.Out, s, look); err != nil || page == "" {
 		return err
 	}
-	_, err = fmt.Fprintln(term.Out, "\nlive page:", replaceUnprintable(page))
+	_, err = fmt.Fprintln(term.Out, "\nlive page:", display.ReplaceUnprintable(page))
 	return err
 }
 
@@ -224,13 +224,13 @@ func printStatus(out io.Writer, s web.Status, filter web.ClientQuery) error {
 	all := len(s.Clients)
 	found := filter.FilterAndSort(s.Clients)
 	first, end := filter.PageRange(len(found))
-	lines := append([]string{replaceUnprintable(s.Run + ": " + formatStatusHeadline(s))}, alarmLines(s)...)
+	lines := append([]string{display.ReplaceUnprintable(s.Run + ": " + formatStatusHeadline(s))}, alarmLines(s)...)
 	s.Clients = found[first:end]
-	lines = append(append(lines, ""), formatColumns(nodeRows(s))...)
+	lines = append(append(lines, ""), display.FormatColumns(nodeRows(s))...)
 	if len(s.Workers) > 0 {
-		lines = append(append(lines, ""), formatColumns(workerRows(s))...)
+		lines = append(append(lines, ""), display.FormatColumns(workerRows(s))...)
 	}
-	lines = append(append(lines, ""), formatColumns(clientRows(s))...)
+	lines = append(append(lines, ""), display.FormatColumns(clientRows(s))...)
 	if end-first < all {
 		lines = append(lines, "", fmt.Sprintf("clients %d-%d of %d found; there are %d: --page, --find and --sort show others",
 			min(first+1, end), end, len(found), all))
@@ -239,56 +239,20 @@ func printStatus(out io.Writer, s web.Status, filter web.ClientQuery) error {
 	return err
 }
 
-// formatColumns returns the rows as lines with aligned cells.
-func formatColumns(rows [][]string) []string {
-	var text strings.Builder
-	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	for _, row := range rows {
-		for i, cell := range row {
-			if i > 0 {
-				fmt.Fprint(table, "\t")
-			}
-			fmt.Fprint(table, replaceUnprintable(cell))
-		}
-		fmt.Fprintln(table)
-	}
-	_ = table.Flush() // writing to memory cannot fail
-	return strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")
-}
-
-// printColumns prints rows with aligned cells.
-func printColumns(out io.Writer, rows [][]string) (err error) {
-	for _, line := range formatColumns(rows) {
-		_, err = fmt.Fprintln(out, strings.TrimRight(line, " "))
-	}
-	return err
-}
-
-// replaceUnprintable replaces unprintable characters, so that text from the network cannot move the
-// cursor.
-func replaceUnprintable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if !unicode.IsGraphic(r) { // unlike IsPrint, this admits the no-break space before a unit
-			return '?'
-		}
-		return r
-	}, text)
-}
-
 // formatStatusHeadline describes the state of the run in one line.
 func formatStatusHeadline(s web.Status) string {
 	switch {
 	case s.Stopped != "":
 		return fmt.Sprintf("over (%s) after version %d, %s", s.Stopped, s.Version, console.FormatSeconds(s.Time))
 	case s.Leader != "" && s.Waiting == 0:
-		return fmt.Sprintf("%.0f%%  %s", 100*s.Done, formatClusterProgress(s))
+		return fmt.Sprintf("%.0f%%  %s", 100*s.Done, display.FormatClusterProgress(s))
 	}
-	return formatClusterProgress(s)
+	return display.FormatClusterProgress(s)
 }
 
 func alarmLines(s web.Status) (lines []string) {
 	for _, a := range s.Alarms {
-		lines = append(lines, replaceUnprintable("! "+a.Text))
+		lines = append(lines, display.ReplaceUnprintable("! "+a.Text))
 	}
 	return lines
 }

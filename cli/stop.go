@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 
 	"weir/cli/console"
+	"weir/cli/internal/remote"
+	"weir/cli/internal/runfolder"
 	"weir/internal/dirlock"
 	"weir/record"
 )
@@ -29,7 +31,7 @@ Examples:
 // Run stops the runs, one after another.
 func (c *stopCmd) Run(ctx context.Context, term console.Terminal) error {
 	for _, dir := range c.Runs {
-		if isServiceAddress(dir) {
+		if remote.IsAddress(dir) {
 			said, err := stopServiceRun(ctx, dir)
 			if err != nil {
 				return err
@@ -74,23 +76,23 @@ func isClusterProcessFolder(dir string) bool {
 	}
 	// A worker of weir up that has not started yet has an empty folder.
 	workers := filepath.Join(dir, "..")
-	return filepath.Base(workers) == "workers" && pathExists(filepath.Join(workers, ".."), record.ClusterFile)
+	return filepath.Base(workers) == "workers" && runfolder.PathExists(filepath.Join(workers, ".."), record.ClusterFile)
 }
 
 // stopServiceRun stops a submitted run, waits until it has stopped, and returns a line to print.
 func stopServiceRun(ctx context.Context, address string) (string, error) {
-	f, err := findServiceRun(ctx, address)
+	f, err := remote.FindRun(ctx, address)
 	if err != nil {
 		return "", err
 	}
 	if f.State.IsFinished() {
-		return "", console.Usagef("%s", f.statusLine())
+		return "", console.Usagef("%s", f.StatusLine())
 	}
-	if err := f.link.Call(ctx, f.apiPath("/stop"), true, nil); err != nil {
-		return "", refusalAsUsageError(err)
+	if err := f.Link.Call(ctx, f.APIPath("/stop"), true, nil); err != nil {
+		return "", remote.RefusalAsUsageError(err)
 	}
-	if err := f.pollUntil(ctx, func() bool { return f.State.IsFinished() }); err != nil || f.Began == 0 {
-		return f.statusLine(), err
+	if err := f.PollUntil(ctx, func() bool { return f.State.IsFinished() }); err != nil || f.Began == 0 {
+		return f.StatusLine(), err
 	}
-	return f.statusLine() + "; weir fetch " + address + " brings its record", nil
+	return f.StatusLine() + "; weir fetch " + address + " brings its record", nil
 }

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/flower"
+	"weir/cli/internal/remote"
 	"weir/config"
 	"weir/internal/words"
 	"weir/problem/learn/dataset"
@@ -80,11 +83,11 @@ func (c *submitCmd) Run(ctx context.Context, term console.Terminal) error {
 
 // submit submits one run, and returns its address.
 func (c *submitCmd) submit(ctx context.Context, term console.Terminal) (string, error) {
-	cfg, err := loadConfig(c.Config, c.Set)
+	cfg, err := flower.LoadConfig(c.Config, c.Set)
 	if err != nil {
 		return "", err
 	}
-	l, err := connectToService(c.To)
+	l, err := remote.Connect(c.To)
 	if err != nil && !c.DryRun {
 		return "", err
 	}
@@ -100,22 +103,22 @@ func (c *submitCmd) submit(ctx context.Context, term console.Terminal) (string, 
 	if c.DryRun {
 		return "", printBundleFiles(term.Out, &b)
 	}
-	f := &serviceRun{link: l}
+	f := &remote.Run{Link: l}
 	if f.Number, err = c.upload(ctx, l, &b); err != nil {
-		return "", refusalAsUsageError(err)
+		return "", remote.RefusalAsUsageError(err)
 	}
 	if c.Quiet {
-		_, err := fmt.Fprintln(term.Out, f.address())
-		return f.address(), err
+		_, err := fmt.Fprintln(term.Out, f.Address())
+		return f.Address(), err
 	}
 	began, next := time.Now(), "begins now"
-	if f.pollUntil(ctx, func() bool { return f.State != "" && (!f.Undecided || time.Since(began) > siteAnswerTimeout) }) != nil {
+	if f.PollUntil(ctx, func() bool { return f.State != "" && (!f.Undecided || time.Since(began) > siteAnswerTimeout) }) != nil {
 		next = "is submitted"
 	} else if f.State == service.Queued && f.Waits != "" {
-		next = f.appendStateDetail("waits")
+		next = f.AppendStateDetail("waits")
 	}
-	_, err = fmt.Fprintln(term.Out, replaceUnprintable(fmt.Sprintf("%s  %s, %s: %s", f.address(), cfg.Name, b.DescribeSize(), next)))
-	return f.address(), err
+	_, err = fmt.Fprintln(term.Out, display.ReplaceUnprintable(fmt.Sprintf("%s  %s, %s: %s", f.Address(), cfg.Name, b.DescribeSize(), next)))
+	return f.Address(), err
 }
 
 // packForLocalQueue bundles a run for the queue of this machine.
@@ -146,14 +149,14 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 	if c.Sim {
 		return b, console.Usagef("--sim: the servers of %s do not run simulations: use weir sim, or the local queue", list.Name)
 	}
-	if _, isApp := findFlowerAppFolder(c.Config); isApp {
-		if *cfg, err = loadConfigForSites(c.Config, c.Set); err != nil {
+	if _, isApp := flower.FindAppFolder(c.Config); isApp {
+		if *cfg, err = flower.LoadConfigForSites(c.Config, c.Set); err != nil {
 			return b, err
 		}
 	}
 	var members []service.MemberStatus
 	if err := l.Call(ctx, "/members", nil, &members); err != nil {
-		return b, refusalAsUsageError(err)
+		return b, remote.RefusalAsUsageError(err)
 	}
 	for _, m := range members {
 		list.Members = append(list.Members, m.Member)
@@ -164,14 +167,14 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 	}
 	if own := service.CountOwnDataSites(seats); own == len(seats) && own != cfg.Clients.Count {
 		fmt.Fprintf(term.Err, "weir: setting clients.count to %d, since each site of this run is one client\n", own)
-		if *cfg, err = loadConfigForSites(c.Config, append(c.Set, fmt.Sprint("clients.count=", own))); err != nil {
+		if *cfg, err = flower.LoadConfigForSites(c.Config, append(c.Set, fmt.Sprint("clients.count=", own))); err != nil {
 			return b, err
 		}
 	}
 	if err := c.loadConfigForSiteData(cfg, seats, members); err != nil {
 		return b, err
 	}
-	if err := prepareAppForSites(term, c.Config, c.Set, cfg); err != nil {
+	if err := flower.PrepareAppForSites(term, c.Config, c.Set, cfg); err != nil {
 		return b, err
 	}
 	if err := bundle.CheckRemoteConfig(cfg); err != nil {
@@ -189,7 +192,7 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 	}
 	if names := b.ListWithheldEnvFiles(); len(names) > 0 {
 		fmt.Fprintf(term.Err, "weir: warning: not sent to the sites, since such files hold secrets: %s; if the trainer reads one, "+
-			"add its name to problem.command, or have each site set env in its site.yaml\n", replaceUnprintable(words.ShortList(names)))
+			"add its name to problem.command, or have each site set env in its site.yaml\n", display.ReplaceUnprintable(words.ShortList(names)))
 	}
 	return b, c.checkDataFileUploadAllowed(cfg, &b, seats)
 }
@@ -243,7 +246,7 @@ func printBundleFiles(out io.Writer, b *bundle.Bundle) error {
 	for _, name := range b.LeftOut {
 		rows = append(rows, []string{name, "not sent to sites"})
 	}
-	if err := printColumns(out, rows); err != nil {
+	if err := display.PrintColumns(out, rows); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(out, "total, including the config: %s\n", b.DescribeSize())

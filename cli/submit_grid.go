@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weir/cli/console"
+	"weir/cli/internal/sweep"
 	"weir/service"
 )
 
@@ -51,7 +52,7 @@ func (c *submitCmd) submitGrid(ctx context.Context, term console.Terminal) error
 // listGridPoints returns the overrides of each run of a sweep. The runs are ordered by seed, so
 // that the first results already cover the whole grid.
 func (c *submitCmd) listGridPoints() (points [][]string, err error) {
-	grid, err := parseGrid(append([]string{""}, c.Over...))
+	grid, err := sweep.ParseGrid(append([]string{""}, c.Over...))
 	if err != nil {
 		return nil, err
 	}
@@ -65,20 +66,20 @@ func (c *submitCmd) listGridPoints() (points [][]string, err error) {
 			seedSet = []string{fmt.Sprint("seed=", seed)}
 		}
 		for _, overrides := range grid {
-			variants, err := loadVariants(c.Config, slices.Concat(c.Set, seedSet), [][]string{overrides})
+			variants, err := sweep.LoadVariants(c.Config, slices.Concat(c.Set, seedSet), [][]string{overrides})
 			if err != nil {
 				return nil, err
 			}
 			v := variants[len(variants)-1]
 			if len(variants) == 1 { // the grid point equals the config; name those of its keys that apply
-				v.overrides = slices.DeleteFunc(slices.Clone(overrides), func(set string) bool {
+				v.Overrides = slices.DeleteFunc(slices.Clone(overrides), func(set string) bool {
 					key, _, _ := strings.Cut(set, "=")
 					return !v.Uses(key)
 				})
 			}
 			if text := string(v.YAML()); !seen[text] {
 				seen[text] = true
-				points = append(points, slices.Concat(v.overrides, seedSet))
+				points = append(points, slices.Concat(v.Overrides, seedSet))
 			}
 		}
 	}

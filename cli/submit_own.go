@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weir/cli/console"
+	"weir/cli/internal/flower"
 	"weir/config"
 	"weir/internal/words"
 	"weir/problem"
@@ -36,7 +37,7 @@ func (c *submitCmd) loadConfigForSiteData(cfg *config.Config, seats []service.Si
 	if _, isProgram := cfg.Problem.Config.(program.Config); !isProgram || cfg.IsSet("clients.own_data") || hasOldMachine {
 		return nil
 	}
-	*cfg, err = loadConfigForSites(c.Config,
+	*cfg, err = flower.LoadConfigForSites(c.Config,
 		slices.Concat(c.Set, []string{fmt.Sprint("clients.count=", len(seats)), "clients.own_data=true"}))
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -12,11 +11,12 @@ import (
 	"time"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/remote"
 	"weir/config"
 	"weir/record"
 	"weir/service"
 	"weir/service/bundle"
-	"weir/service/keeper"
 	"weir/service/member"
 )
 
@@ -37,7 +37,7 @@ func (c *submitCmd) pack(cfg config.Config) (bundle.Bundle, error) {
 // prepareResume turns the command into an ordinary submission of the finished run whose address is
 // in c.Config, warm-started from that run's newest model. It downloads what it needs into tempDir.
 func (c *submitCmd) prepareResume(ctx context.Context, term console.Terminal, tempDir string) error {
-	if !serviceAddressPattern.MatchString(c.Config) {
+	if !remote.AddressPattern.MatchString(c.Config) {
 		return console.Usagef("--resume %s: must be the address of a finished run, such as team:17", c.Config)
 	}
 	f, cfg, err := c.openFinishedRun(ctx, c.Config, tempDir)
@@ -46,34 +46,34 @@ func (c *submitCmd) prepareResume(ctx context.Context, term console.Terminal, te
 	}
 	if cfg.Privacy.Enabled() {
 		return console.Usagef("--resume %s: not possible with privacy.kind %s: the new model would depend on two runs, but state the "+
-			"epsilon of one; to accept that, fetch the model and submit the config with problem.start", f.address(), cfg.Privacy.Name())
+			"epsilon of one; to accept that, fetch the model and submit the config with problem.start", f.Address(), cfg.Privacy.Name())
 	}
-	saved, err := f.findNewestModel(ctx)
+	saved, err := f.FindNewestModel(ctx)
 	if err != nil && (!member.HasStatus(err, http.StatusNotFound) || f.State == service.Done) {
-		return refusalAsUsageError(err)
+		return remote.RefusalAsUsageError(err)
 	}
 	sets, isExhausted := remainingStopConditions(cfg.Stop, saved)
 	overridesStop := slices.ContainsFunc(c.Set, func(s string) bool { return strings.HasPrefix(s, "stop") })
 	if (isExhausted || f.State == service.Done) && !overridesStop {
 		return console.Usagef("--resume %s: the run has met its stop condition; say how much longer to train, such as --set stop.versions=%d",
-			f.address(), max(1, saved.Version))
+			f.Address(), max(1, saved.Version))
 	}
 	if len(c.Sites) == 0 {
-		if c.Sites, err = f.listRemainingSites(ctx); err != nil {
+		if c.Sites, err = f.ListRemainingSites(ctx); err != nil {
 			return err
 		}
 	}
 	if c.Sim = c.Sim || saved.Sim; saved.Version == 0 {
-		fmt.Fprintf(term.Err, "weir: no server has a trained model of %s; the new run starts as that one did\n", f.address())
+		fmt.Fprintf(term.Err, "weir: no server has a trained model of %s; the new run starts as that one did\n", f.Address())
 		return nil
 	}
 	c.resumeSource.modelPath = filepath.Join(tempDir, record.ResultFiles[0])
-	if err := f.downloadModel(ctx, c.resumeSource.modelPath); err != nil {
-		return refusalAsUsageError(err)
+	if err := f.DownloadModel(ctx, c.resumeSource.modelPath); err != nil {
+		return remote.RefusalAsUsageError(err)
 	}
-	warnOfReplacedStart(term, cfg, f.address(), c.resumeSource.bundleFolder)
+	warnOfReplacedStart(term, cfg, f.Address(), c.resumeSource.bundleFolder)
 	if !c.Quiet {
-		fmt.Fprintf(term.Err, "weir: starting a new run from version %d of %s\n", saved.Version, f.address())
+		fmt.Fprintf(term.Err, "weir: starting a new run from version %d of %s\n", saved.Version, f.Address())
 	}
 	c.Set = slices.Concat(sets, []string{"problem.start=" + strconv.Quote(c.resumeSource.modelPath)}, c.Set)
 	return nil
@@ -81,22 +81,22 @@ func (c *submitCmd) prepareResume(ctx context.Context, term console.Terminal, te
 
 // openFinishedRun points the submission at the service, the config and the files of a finished run, which it
 // downloads into tempDir.
-func (c *submitCmd) openFinishedRun(ctx context.Context, address, tempDir string) (f *serviceRun, cfg config.Config, err error) {
-	if f, err = findServiceRun(ctx, address); err != nil {
+func (c *submitCmd) openFinishedRun(ctx context.Context, address, tempDir string) (f *remote.Run, cfg config.Config, err error) {
+	if f, err = remote.FindRun(ctx, address); err != nil {
 		return nil, cfg, err
 	}
-	name, prefix := f.link.Membership().Service, ""
+	name, prefix := f.Link.Membership().Service, ""
 	if c.Resume {
 		prefix = "--resume "
 	}
 	switch {
 	case !f.State.IsFinished():
-		return nil, cfg, console.Usagef("%s%s: the run is still %s", prefix, f.address(), f.State)
+		return nil, cfg, console.Usagef("%s%s: the run is still %s", prefix, f.Address(), f.State)
 	case c.To != "" && strings.TrimSuffix(c.To, ":") != name:
 		return nil, cfg, console.Usagef("--to %s: a run is resumed or evaluated in its own service, %s; remove the flag", c.To, name)
 	}
-	if c.resumeSource.bundleFolder, err = f.obtainBundle(ctx, tempDir); err != nil {
-		return nil, cfg, refusalAsUsageError(err)
+	if c.resumeSource.bundleFolder, err = f.ObtainBundle(ctx, tempDir); err != nil {
+		return nil, cfg, remote.RefusalAsUsageError(err)
 	}
 	c.To, c.Config = name, filepath.Join(c.resumeSource.bundleFolder, record.ConfigFile)
 	cfg, err = config.Load(c.Config, nil)
@@ -107,7 +107,7 @@ func (c *submitCmd) openFinishedRun(ctx context.Context, address, tempDir string
 func warnOfReplacedStart(term console.Terminal, cfg config.Config, run, bundleFolder string) {
 	if cfg.Problem.Start != "" && !bundle.IsResumed(&cfg, bundleFolder) {
 		fmt.Fprintf(term.Err, "weir: warning: the model of %s replaces problem.start; frozen layers are no longer read from %s\n",
-			run, replaceUnprintable(filepath.Base(string(cfg.Problem.Start))))
+			run, display.ReplaceUnprintable(filepath.Base(string(cfg.Problem.Start))))
 	}
 }
 
@@ -130,40 +130,4 @@ func remainingStopConditions(stop config.Stop, saved service.SavedModel) (sets [
 		sets, isExhausted = append(sets, fmt.Sprint("stop.time=", rest)), isExhausted || rest == 0
 	}
 	return sets, isExhausted
-}
-
-// obtainBundle returns a folder with the run's unpacked bundle. The local queue deletes a bundle
-// with its environment variables when the run ends, but keeps the unpacked files.
-func (f *serviceRun) obtainBundle(ctx context.Context, tempDir string) (string, error) {
-	if f.link.Membership().Service != service.LocalName {
-		file, folder := filepath.Join(tempDir, "bundle.tar"), filepath.Join(tempDir, member.BundleFolder)
-		if err := f.link.DownloadBundle(ctx, f.Bundle, file); err != nil {
-			return "", err
-		}
-		return folder, bundle.UnpackFile(file, folder, bundle.UnpackProgram)
-	}
-	dir, err := serviceFolder()
-	folder := filepath.Join(keeper.RunFolder(dir, f.Number), member.BundleFolder)
-	if _, statErr := os.Stat(folder); err == nil && statErr != nil {
-		err = console.Usagef("--resume %s: the queue no longer has the run's files; submit its config again", f.address())
-	}
-	return folder, err
-}
-
-// listRemainingSites returns the sites that the run was offered to and that are still members.
-func (f *serviceRun) listRemainingSites(ctx context.Context) ([]string, error) {
-	if f.link.Membership().Service == service.LocalName {
-		return nil, nil
-	}
-	var members []service.Member
-	if err := f.link.Call(ctx, "/members", nil, &members); err != nil {
-		return nil, refusalAsUsageError(err)
-	}
-	sites := slices.DeleteFunc(f.Sites, func(name string) bool {
-		return !slices.ContainsFunc(members, func(m service.Member) bool { return m.Name == name && m.Works })
-	})
-	if len(sites) == 0 {
-		return nil, console.Usagef("--resume %s: the service lists none of the run's sites; name the sites with --sites", f.address())
-	}
-	return sites, nil
 }

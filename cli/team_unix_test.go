@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/cli/internal/remote"
 	"weir/internal/json"
 	"weir/service"
 	"weir/service/keeper"
@@ -114,7 +115,7 @@ func (m *team) join(rules string, sites ...string) {
 }
 
 func (m *team) rules(site, rules string) {
-	write(m.t, filepath.Join(m.dir, site, siteFolder, "site.yaml"), strings.ReplaceAll(rules, "ADA", "'"+m.ada+"'")+"\n")
+	write(m.t, filepath.Join(m.dir, site, remote.SiteFolder, "site.yaml"), strings.ReplaceAll(rules, "ADA", "'"+m.ada+"'")+"\n")
 }
 
 // command is a command of a member.
@@ -148,7 +149,7 @@ func (m *team) start(name string, args ...string) {
 		m.t.Fatal(err)
 	}
 	defer log.Close()
-	if home := filepath.Join(m.dir, name, map[string]string{"join": siteFolder}[args[0]]); !m.apart {
+	if home := filepath.Join(m.dir, name, map[string]string{"join": remote.SiteFolder}[args[0]]); !m.apart {
 		os.MkdirAll(filepath.Join(m.dir, "builds"), 0o777)                        //nolint:errcheck // then the machine says so
 		os.MkdirAll(home, 0o777)                                                  //nolint:errcheck // the same
 		os.Symlink(filepath.Join(m.dir, "builds"), filepath.Join(home, "builds")) //nolint:errcheck // it is there from the last time

@@ -12,6 +12,7 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/coordinator/web"
 )
 
@@ -41,7 +42,7 @@ func (c *topCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	defer asker.Close()
-	if !isTerminal(term.Out) || !isTerminal(os.Stdin) {
+	if !display.IsTerminal(term.Out) || !display.IsTerminal(os.Stdin) {
 		return printStatus(term.Out, first, look)
 	}
 	screen := &topScreen{ctx: ctx, client: asker, filter: look}
@@ -136,10 +137,10 @@ func (s *topScreen) View() tea.View {
 // renderLines returns the lines that fit on the screen.
 func (s *topScreen) renderLines() []string {
 	at := s.status
-	lines := []string{replaceUnprintable(at.Run + ": " + formatStatusHeadline(at)), renderProgressBar(at.Done, min(s.width, 60)), ""}
+	lines := []string{display.ReplaceUnprintable(at.Run + ": " + formatStatusHeadline(at)), renderProgressBar(at.Done, min(s.width, 60)), ""}
 	if s.err != nil {
 		reason, _, _ := strings.Cut(s.err.Error(), "\n")
-		lines[2] = replaceUnprintable(reason + "; showing the last known status")
+		lines[2] = display.ReplaceUnprintable(reason + "; showing the last known status")
 	}
 	if alarms := alarmLines(at); alarms != nil {
 		lines = append(append(lines, alarms...), "")
@@ -149,13 +150,13 @@ func (s *topScreen) renderLines() []string {
 		last := len(row) - 1
 		nodes[i] = slices.Insert(row[:last:last], 1, row[last])
 	}
-	lines = append(append(lines, formatColumns(nodes)...), "")
+	lines = append(append(lines, display.FormatColumns(nodes)...), "")
 	lines = append(lines, renderWorkers(at, (s.height-len(lines))/3)...)
 	s.visibleClients = max(0, s.height-len(lines)-2)
 	first, all := min(s.scrollOffset, max(0, len(at.Clients)-s.visibleClients)), len(at.Clients)
 	at.Clients = at.Clients[first:min(first+s.visibleClients, all)]
 	shown := len(at.Clients)
-	lines = append(lines, formatColumns(clientRows(at))...)
+	lines = append(lines, display.FormatColumns(clientRows(at))...)
 	lines = append(lines, fmt.Sprintf("q quits  clients %d-%d of %d", first+min(1, shown), first+shown, all))
 	for i, line := range lines {
 		if letters := []rune(line); len(letters) > s.width {
@@ -184,7 +185,7 @@ func renderWorkers(status web.Status, maxLines int) []string {
 	for i, row := range rows { // moves the process back, since the last columns may be cut off
 		rows[i] = slices.Concat(row[:1], row[2:], row[1:2])
 	}
-	return append(formatColumns(rows), "")
+	return append(display.FormatColumns(rows), "")
 }
 
 // renderProgressBar draws a progress bar for the finished fraction done.

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 
 	"weir/cli/console"
+	"weir/cli/internal/flower"
+	"weir/cli/internal/runfolder"
 	"weir/config"
 	"weir/kind"
 	"weir/problem/learn"
@@ -32,21 +34,21 @@ func (f *trainedFlags) locateModel(source string) (m trainedModel, err error) {
 	}
 	dir := filepath.Dir(source)
 	if m.path = source; info.IsDir() {
-		if dir = source; pathExists(dir, record.ConfigFile) {
+		if dir = source; runfolder.PathExists(dir, record.ConfigFile) {
 			m.path = filepath.Join(dir, record.ResultFiles[0])
 		}
-	} else if filepath.Base(dir) == "models" && !pathExists(dir, record.ConfigFile) {
+	} else if filepath.Base(dir) == "models" && !runfolder.PathExists(dir, record.ConfigFile) {
 		dir = filepath.Dir(dir)
 	}
 	if m.path, err = filepath.Abs(m.path); err != nil {
 		return m, err
 	}
 	switch m.configPath = cmp.Or(f.Config, filepath.Join(dir, record.ConfigFile)); {
-	case !pathExists(m.path, ""):
+	case !runfolder.PathExists(m.path, ""):
 		return m, console.Usagef("%s: the run has no final model: resume it, or name a file in its folder models", source)
 	case f.Config != "":
-		m.cfg, err = loadConfig(f.Config, f.Set)
-	case pathExists(dir, record.ConfigFile):
+		m.cfg, err = flower.LoadConfig(f.Config, f.Set)
+	case runfolder.PathExists(dir, record.ConfigFile):
 		m.cfg, err = config.LoadRun(m.configPath, f.Set) // with the data reader that the run had
 	default:
 		err = console.Usagef("%s: belongs to no run: add --config with the config that describes the model", source)

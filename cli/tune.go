@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/sweep"
 	"weir/config"
 	"weir/internal/atomicfile"
 	"weir/measure"
@@ -45,7 +47,7 @@ Examples:
 
 // Run searches the grid for the best config.
 func (c *tuneCmd) Run(ctx context.Context, term console.Terminal) error {
-	over, err := parseGrid(c.Over)
+	over, err := sweep.ParseGrid(c.Over)
 	if err != nil {
 		return err
 	}
@@ -55,7 +57,7 @@ func (c *tuneCmd) Run(ctx context.Context, term console.Terminal) error {
 	}
 	sets := slices.Clone(c.Set)
 	if c.Machines != "" {
-		if sets, err = withMeasuredMachines(c.Machines, sets, c.Over); err != nil {
+		if sets, err = sweep.WithMeasuredMachines(c.Machines, sets, c.Over); err != nil {
 			return err
 		}
 	}
@@ -63,7 +65,7 @@ func (c *tuneCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if err := validateMetricTarget(target, c.Config, sets); err != nil {
+	if err := sweep.ValidateMetricTarget(target, c.Config, sets); err != nil {
 		return err
 	}
 	if own.Stop.Time == 0 {
@@ -73,7 +75,7 @@ func (c *tuneCmd) Run(ctx context.Context, term console.Terminal) error {
 	if held != nil && target != nil {
 		target.Metric = onValidationSplit(target.Metric)
 	}
-	all, err := loadVariants(c.Config, append(sets, held...), over)
+	all, err := sweep.LoadVariants(c.Config, append(sets, held...), over)
 	if err != nil {
 		return err
 	}
@@ -112,22 +114,22 @@ func validationOverrides(c config.Config) (sets []string, warning string) {
 }
 
 // tune searches, writes the best config, and prints the finalists.
-func (c *tuneCmd) tune(ctx context.Context, term console.Terminal, own config.Config, all []configVariant,
+func (c *tuneCmd) tune(ctx context.Context, term console.Terminal, own config.Config, all []sweep.Variant,
 	target *report.Target, budget float64,
 ) error {
 	candidates := make([]measure.Candidate, len(all))
 	for i, v := range all {
-		candidates[i] = measure.Candidate{Name: cmp.Or(strings.Join(v.overrides, " "), unchangedConfigLabel), Config: v.Config}
+		candidates[i] = measure.Candidate{Name: cmp.Or(strings.Join(v.Overrides, " "), unchangedConfigLabel), Config: v.Config}
 	}
-	show := newProgressDisplay(term.Err, own, c.Quiet)
+	show := display.NewProgress(term.Err, own, c.Quiet)
 	p := measure.Predictor{
 		Target: target, Machine: problem.Machine{Data: c.Data},
-		Progress: show.trackSimulations(func(at measure.Candidate) float64 {
+		Progress: show.TrackSimulations(func(at measure.Candidate) float64 {
 			return at.Config.Stop.Time.Seconds() / own.Stop.Time.Seconds() / budget
 		}),
 	}
 	found, failed := p.Tune(ctx, candidates, budget)
-	show.clearLine()
+	show.ClearLine()
 	if found == nil {
 		return failed
 	}
@@ -135,7 +137,7 @@ func (c *tuneCmd) tune(ctx context.Context, term console.Terminal, own config.Co
 	i := slices.IndexFunc(candidates, func(c measure.Candidate) bool { return c.Name == best.Name })
 	reached := !math.IsInf(best.Seconds.Cost(), 1)
 	if reached {
-		if err := c.writeBestConfig(own, all[i].overrides, describeTuning(found)); err != nil {
+		if err := c.writeBestConfig(own, all[i].Overrides, describeTuning(found)); err != nil {
 			return err
 		}
 	}
@@ -160,7 +162,7 @@ func (c *tuneCmd) printBestConfigs(term console.Terminal, found *measure.TuneRes
 	if err := printPredictions(term, &found.Forecast); err != nil || !reached {
 		return err
 	}
-	_, err := fmt.Fprintf(term.Out, "%s\nnext: %s%s\n", describeTuning(found), formatCommand("sim", c.Out, nil), c.formatDataFlag())
+	_, err := fmt.Fprintf(term.Out, "%s\nnext: %s%s\n", describeTuning(found), display.FormatCommand("sim", c.Out, nil), c.formatDataFlag())
 	return err
 }
 

@@ -10,6 +10,9 @@ import (
 	"strings"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/flower"
+	"weir/cli/internal/runfolder"
 	"weir/cli/local"
 	"weir/config"
 	"weir/coordinator/web"
@@ -67,7 +70,7 @@ type clusterRun struct {
 // Run starts a local cluster and waits for its run to finish.
 func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	if c.Resume != "" {
-		if err := followMovedFiles(c.Resume, c.Data, term.Err); err != nil {
+		if err := runfolder.FollowMovedFiles(c.Resume, c.Data, term.Err); err != nil {
 			return err
 		}
 	}
@@ -76,7 +79,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	defer r.folderLock.Close() //nolint:errcheck // the lock is also released when the process exits
-	defer warnOfSecretFolders(term, r.dir, r.cfg)
+	defer runfolder.WarnOfSecretFolders(term, r.dir, r.cfg)
 	ctx, end := r.folderLock.WithStopRequest(ctx)
 	defer end()
 	printWarnings(term, r.cfg)
@@ -84,22 +87,22 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	if warning := agreement.Check(r.cfg); warning != nil {
 		fmt.Fprintf(term.Err, "weir: warning: %v\n", warning)
 	}
-	p := newProgressDisplay(term.Err, r.cfg, c.Quiet)
-	p.printPolicy(r.cfg)
-	server, err := openFlowerServer(r.cfg, flowerRun{isResumed: c.Resume != "", print: p.printLine, notify: p.printNotice})
-	defer server.close()
+	p := display.NewProgress(term.Err, r.cfg, c.Quiet)
+	p.PrintPolicy(r.cfg)
+	server, err := flower.OpenServer(r.cfg, flower.Run{IsResumed: c.Resume != "", Print: p.PrintLine, Notify: p.PrintNotice})
+	defer server.Close()
 	if err != nil {
 		return err
 	}
 	if server != nil { // the nodes and workers inherit it
-		os.Setenv(flowerServerVariable, server.plan.Address) //nolint:errcheck // the name is valid
+		os.Setenv(flower.ServerVariable, server.Plan.Address) //nolint:errcheck // the name is valid
 	}
 	if !r.cluster.Finished {
 		err = r.cluster.Run(ctx, r.newObserver(p))
 	}
-	p.clearLine()
+	p.ClearLine()
 	if ctx.Err() != nil {
-		fmt.Fprintf(term.Err, "weir: interrupted; go on with: weir up --resume %s%s\n", shellQuote(r.dir), c.formatDataFlag())
+		fmt.Fprintf(term.Err, "weir: interrupted; go on with: weir up --resume %s%s\n", display.ShellQuote(r.dir), c.formatDataFlag())
 		return errAlreadyReported
 	}
 	if err != nil {
@@ -109,36 +112,36 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	j := &folderRun{
-		cfg: r.cfg, dir: r.dir, dataFlag: c.formatDataFlag(), flowerServer: server,
-		rerunCommand: formatCommand("up", cmp.Or(c.Config, filepath.Join(r.dir, "config.yaml")), c.Set),
+	j := &runfolder.Run{
+		Config: r.cfg, Dir: r.dir, DataFlag: c.formatDataFlag(), FlowerServer: server,
+		RerunCommand: display.FormatCommand("up", cmp.Or(c.Config, filepath.Join(r.dir, "config.yaml")), c.Set),
 	}
 	if c.Resume != "" { // the stored config already includes the overrides
-		j.rerunCommand = formatCommand("up", filepath.Join(r.dir, record.ConfigFile), nil)
+		j.RerunCommand = display.FormatCommand("up", filepath.Join(r.dir, record.ConfigFile), nil)
 	}
-	if err := j.printSummary(term, loaded, c.Quiet, c.JSON); err != nil {
+	if err := printSummary(term, j, loaded, c.Quiet, c.JSON); err != nil {
 		return err
 	}
 	if summary := loaded.Summary; summary.StoppedBy == "diverged" || summary.StoppedBy == "error" {
 		fmt.Fprintf(term.Err, "weir: %s%sits record is in %s\n", summary.Error, errorHintSeparator(summary.Error), r.dir)
 		return errAlreadyReported
 	}
-	return j.runFlowerPostTraining(ctx, term)
+	return flower.RunPostTraining(ctx, term, j.FlowerServer, j.Config, j.Dir)
 }
 
 // newObserver returns the callbacks that show the cluster's notices and progress.
-func (r *clusterRun) newObserver(p *progressDisplay) local.Observer {
+func (r *clusterRun) newObserver(p *display.Progress) local.Observer {
 	announced, data := r.Quiet, ""
-	return local.Observer{Notice: p.printNotice, Status: func(liveURL string, s web.Status) {
+	return local.Observer{Notice: p.PrintNotice, Status: func(liveURL string, s web.Status) {
 		if !announced {
 			announced = true
-			p.printNotice("the run's live page is " + liveURL + ", and its folder " + r.dir)
+			p.PrintNotice("the run's live page is " + liveURL + ", and its folder " + r.dir)
 		}
 		if s.Data != data {
 			data = s.Data
-			p.printDataSummary(data)
+			p.PrintDataSummary(data)
 		}
-		p.update(s.Done, func() string { return formatClusterProgress(s) })
+		p.Update(s.Done, func() string { return display.FormatClusterProgress(s) })
 	}}
 }
 
@@ -153,11 +156,11 @@ func (c *upCmd) openRun() (*clusterRun, error) {
 		path = c.Config
 	} else if c.Config != "" || c.Out != "" {
 		return nil, console.Usagef("--resume continues a run with its own config: leave out CONFIG and --out")
-	} else if err := checkResumeOverrides(c.Set); err != nil {
+	} else if err := runfolder.CheckResumeOverrides(c.Set); err != nil {
 		return nil, err
 	}
 	var err error
-	if r.cfg, err = loadConfig(path, c.Set); err != nil {
+	if r.cfg, err = flower.LoadConfig(path, c.Set); err != nil {
 		return nil, err
 	}
 	if err := r.cfg.CheckRunsWithoutSites(); err != nil {
@@ -207,7 +210,7 @@ func (r *clusterRun) create() error {
 	if err != nil {
 		return err
 	}
-	if r.folderLock, err = createRunFolder(r.Out, runsFolder, r.cfg.Name); err != nil {
+	if r.folderLock, err = runfolder.Create(r.Out, runfolder.DefaultParent, r.cfg.Name); err != nil {
 		return err
 	}
 	r.dir = r.folderLock.Dir
@@ -222,10 +225,10 @@ func (r *clusterRun) create() error {
 		err = atomicfile.WriteBytes(filepath.Join(r.dir, record.ClusterFile), cluster)
 	}
 	if err == nil {
-		err = (fileDigests{}).save(r.dir, r.cfg)
+		err = (runfolder.FileDigests{}).Save(r.dir, r.cfg)
 	}
 	if err != nil { // the run has not started
-		for _, made := range []string{"config.yaml", digestsFile, local.LedgerFolder} {
+		for _, made := range []string{"config.yaml", runfolder.DigestsFile, local.LedgerFolder} {
 			os.Remove(filepath.Join(r.dir, made)) //nolint:errcheck // the file may not exist
 		}
 		return errors.Join(err, r.folderLock.Remove())
@@ -238,7 +241,7 @@ func (r *clusterRun) reopen() (err error) {
 	if !record.OnCluster(r.dir) {
 		return console.Usagef("--resume %s: this run is a simulation: use weir sim --resume %s", r.dir, r.dir)
 	}
-	if r.folderLock, err = lockFolderForResume(r.dir, r.cfg, r.Set); err != nil {
+	if r.folderLock, err = runfolder.LockForResume(r.dir, r.cfg, r.Set); err != nil {
 		return err
 	}
 	by, err := record.StoppedBy(r.dir)
@@ -270,12 +273,12 @@ func (r *clusterRun) applyStopOverrides() error {
 	if r.alreadyFinished {
 		if _, err := os.Stat(filepath.Join(r.dir, record.ReportFile)); err != nil {
 			return console.Usagef("--resume %s: the run's record is not collected yet: run weir up --resume %s without --set first",
-				r.dir, shellQuote(r.dir))
+				r.dir, display.ShellQuote(r.dir))
 		}
 		if _, err := os.Stat(filepath.Join(r.dir, local.CheckpointFolder)); err != nil {
 			return console.Usagef("--resume %s: the run has no checkpoint, since it is from an older release, or very large and run without --keep: "+
 				"warm-start a new run from its model: %s", r.dir,
-				formatCommand("up", filepath.Join(r.dir, record.ConfigFile),
+				display.FormatCommand("up", filepath.Join(r.dir, record.ConfigFile),
 					[]string{"problem.start=" + filepath.Join(r.dir, "model.safetensors")}))
 		}
 	}

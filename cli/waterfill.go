@@ -15,6 +15,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/problem/certificate"
 	"weir/problem/waterfill"
 	"weir/report"
@@ -356,14 +357,14 @@ func (w *gameProgress) observeStep(s waterfill.Step) {
 		w.secondHalfResidualSum += s.Residual
 		w.secondHalfResidualCount++
 	}
-	if time.Since(w.lastPrintTime) >= progressLineInterval {
+	if time.Since(w.lastPrintTime) >= display.ProgressLineInterval {
 		w.lastPrintTime = time.Now()
 		fmt.Fprintf(w.out, "iteration %d of at most %d: residual %s\n", s.Iteration, w.maxIterations, console.FormatNumber(s.Residual))
 	}
 }
 
 func (w *gameProgress) observeRelaxation(relax float64) {
-	if time.Since(w.lastPrintTime) >= progressLineInterval {
+	if time.Since(w.lastPrintTime) >= display.ProgressLineInterval {
 		w.lastPrintTime = time.Now()
 		fmt.Fprintf(w.out, "checking convergence with --relax %s\n", console.FormatNumber(relax))
 	}

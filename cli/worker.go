@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/config"
 	"weir/internal/build"
 	"weir/trainer"
@@ -87,7 +88,7 @@ func (c *workerCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err := w.Validate(); err != nil {
 		return console.Usagef("%v", err)
 	}
-	if isTerminal(term.Err) && !c.JSONLog {
+	if display.IsTerminal(term.Err) && !c.JSONLog {
 		fmt.Fprintf(term.Err, "%s hosts %d clients of %s; Ctrl-C stops it after the current rounds, a second Ctrl-C at once\n",
 			c.ID, len(clients), cfg.Name)
 	}

@@ -17,6 +17,12 @@ const (
 	maxMaskedFragmentLen = (maxPayloadBytes - maskedListBytes) / mask.WordBytes
 )
 
+// MaskList identifies the offers from which a group's masks derive.
+type MaskList = mask.List
+
+// MaskStream yields the words of a masked update.
+type MaskStream[T mask.Float] = mask.Stream[T]
+
 // MaskedFrame is a verified frame of a masked update. It aliases the parsed bytes.
 type MaskedFrame struct {
 	Header

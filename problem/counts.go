@@ -6,6 +6,18 @@ import (
 	"weir/internal/classify"
 )
 
+// The results of a built-in classifier, as they appear in this package and in a run's summary.
+type (
+	// Counts holds the results on some samples.
+	Counts = classify.Counts
+	// ScoreHistogram lists the non-empty bins of a class's score, in increasing order.
+	ScoreHistogram = classify.Histogram
+	// ScoreBin is one bin of a ScoreHistogram.
+	ScoreBin = classify.Bin
+	// Classification is what a run keeps of its newest evaluation, besides the metrics.
+	Classification = classify.Report
+)
+
 // counted is a built-in Problem. If it is a classifier, its evaluation also yields counts, from which
 // the run derives further metrics.
 type counted[T Float] interface {

@@ -23,7 +23,16 @@ jobs:
     container:
       image: golang:1.26-bookworm
       options: --privileged --shm-size 6g
-    timeout-minutes: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 360 || 90 }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {name: go, steps: stored lint test long data site pages module}
+          - {name: builds, steps: race builds, full: systems full}
+          - {name: python, steps: python conform}
+          - {name: releases, steps: upgrade packages soak}
+    name: ${{ matrix.name }}
+    timeout-minutes: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 360 || 60 }}
     env:
       FULL: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
     steps:
@@ -37,14 +46,16 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Run the checks of each change
         if: env.FULL != 'true'
-        run: .ci/run --install
+        run: .ci/run --install ${{ matrix.steps }}
       - name: Run all checks, on real data
         if: env.FULL == 'true'
         run: |
           export WEIR_DATA="$RUNNER_TEMP/data"
           for name in fashion-mnist mnist a9a w8a shakespeare; do go run ./cmd/weir data get "$name"; done
-          .ci/run --install --full
+          apt-get install -y -qq podman
+          .ci/run --install --full ${{ matrix.steps }} ${{ matrix.full }}
       - name: Keep the manual's site
+        if: matrix.name == 'go'
         uses: actions/upload-artifact@v4
         with:
           name: site

@@ -51,7 +51,38 @@ func (p *releasePair) compareGoAPI(ctx context.Context, _ string) ([]difference,
 	if err != nil {
 		return nil, err
 	}
-	return diffPackages(old, today, public)
+	differences, err := diffPackages(old, today, public)
+	if err != nil {
+		return nil, err
+	}
+	leaks, err := findUnnameableTypes(today, public)
+	return append(differences, leaks...), err
+}
+
+// findUnnameableTypes returns the types of internal packages that a public signature has, and for which
+// no public package has an alias. Another module could not declare a variable of such a type.
+func findUnnameableTypes(today types.Importer, public []string) (leaks []difference, err error) {
+	reached, err := findReachableTypes(today, public)
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range public {
+		pkg, _ := today.Import(path) //nolint:errcheck // findReachableTypes has imported it
+		for _, name := range pkg.Scope().Names() {
+			alias, isAlias := pkg.Scope().Lookup(name).(*types.TypeName)
+			if named, isNamed := types.Unalias(pkg.Scope().Lookup(name).Type()).(*types.Named); isAlias && isNamed && alias.Exported() {
+				delete(reached[named.Obj().Pkg().Path()], named.Obj().Name())
+			}
+		}
+	}
+	for _, path := range slices.Sorted(maps.Keys(reached)) {
+		for _, name := range slices.Sorted(maps.Keys(reached[path])) {
+			if strings.Contains(path, "/internal/") {
+				leaks = append(leaks, difference{item: path + "." + name, detail: "is in a public signature: give it an alias in a public package"})
+			}
+		}
+	}
+	return leaks, nil
 }
 
 // newImporter compiles the packages of a module, and returns an importer of them and their imports.
@@ -75,10 +106,10 @@ func newImporter(ctx context.Context, module string, packages []string) (types.I
 // removed".
 var apidiffNamePattern = regexp.MustCompile(`^\(?\*?(\w+)`)
 
-func diffPackages(old, today types.Importer, public []string) (differences []difference, err error) {
+func findReachableTypes(packages types.Importer, public []string) (publiclyReachableTypes, error) {
 	reached := publiclyReachableTypes{}
 	for _, path := range public {
-		pkg, err := old.Import(path)
+		pkg, err := packages.Import(path)
 		if err != nil {
 			return nil, err
 		}
@@ -88,6 +119,14 @@ func diffPackages(old, today types.Importer, public []string) (differences []dif
 				reached.visit(pkg.Scope().Lookup(name).Type())
 			}
 		}
+	}
+	return reached, nil
+}
+
+func diffPackages(old, today types.Importer, public []string) (differences []difference, err error) {
+	reached, err := findReachableTypes(old, public)
+	if err != nil {
+		return nil, err
 	}
 	for _, path := range slices.Sorted(maps.Keys(reached)) {
 		before, errBefore := old.Import(path)

@@ -157,3 +157,13 @@ func TestSampleFollowsItsSeed(t *testing.T) {
 		t.Error("the sample does not follow from the seed")
 	}
 }
+
+func TestInternalTypesInPublicSignaturesNeedAnAlias(t *testing.T) {
+	const public = `package pub; import "weir/internal/inner"; func Run() inner.Result { return 0 };`
+	for alias, want := range map[string]int{"": 1, "type result = inner.Result": 1, "type Result = inner.Result": 0} {
+		today := sources{"weir/pub": public + alias, "weir/internal/inner": `package inner; type Result int; type Unused int`}
+		if leaks, err := findUnnameableTypes(today, []string{"weir/pub"}); err != nil || len(leaks) != want {
+			t.Errorf("%q: %v, %v", alias, leaks, err)
+		}
+	}
+}

@@ -1,4 +1,4 @@
-package cli
+package flower
 
 import (
 	"bytes"
@@ -18,6 +18,7 @@ import (
 
 	"weir/aggregate"
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/config"
 	"weir/internal/json"
 	"weir/internal/words"
@@ -29,15 +30,15 @@ import (
 
 const (
 	flowerConfigFile   = "weir.yaml" // the user's settings, in the app's folder
-	flowerPythonModule = "weir.flower"
+	FlowerPythonModule = "weir.flower"
 )
 
 // flowerServerCall matches a script that starts Flower without declaring an app.
 var flowerServerCall = regexp.MustCompile(`(?m)^[^#\n]*\b(start_simulation|run_simulation|start_server)\(`)
 
-// findFlowerAppFolder returns the folder of the Flower project that path names: the folder itself, its
+// FindAppFolder returns the folder of the Flower project that path names: the folder itself, its
 // weir.yaml, or the script that starts its server.
-func findFlowerAppFolder(path string) (dir string, found bool) {
+func FindAppFolder(path string) (dir string, found bool) {
 	if strings.HasSuffix(path, ".py") {
 		return filepath.Dir(path), startsFlowerServer(path)
 	}
@@ -46,15 +47,15 @@ func findFlowerAppFolder(path string) (dir string, found bool) {
 	}
 	if dir != path { // any other path may be the standard input, which can be read only once
 		text, _ := config.ReadFile(path)
-		if bytes.Contains(text, []byte("command:")) && !bytes.Contains(text, []byte(flowerPythonModule)) {
+		if bytes.Contains(text, []byte("command:")) && !bytes.Contains(text, []byte(FlowerPythonModule)) {
 			return dir, false // the config of a trainer, beside the scripts that it was ported from
 		}
 	}
-	return dir, isFlowerProject(dir) || hasFlowerScript(dir, "[^.]*/*.py") || hasFlowerScript(dir, "src/*/*.py")
+	return dir, IsProject(dir) || hasFlowerScript(dir, "[^.]*/*.py") || hasFlowerScript(dir, "src/*/*.py")
 }
 
-// isFlowerProject reports whether a folder itself holds a Flower project, and not only a subfolder of it.
-func isFlowerProject(dir string) bool {
+// IsProject reports whether a folder itself holds a Flower project, and not only a subfolder of it.
+func IsProject(dir string) bool {
 	text, _ := config.ReadFile(filepath.Join(dir, "pyproject.toml")) // the file may not exist
 	return bytes.Contains(text, []byte("[tool.flwr")) || hasFlowerScript(dir, "*.py")
 }
@@ -69,9 +70,9 @@ func startsFlowerServer(script string) bool {
 	return err == nil && bytes.Contains(text, []byte("flwr")) && flowerServerCall.Match(text)
 }
 
-// loadConfig is config.Load, which also accepts a Flower app.
-func loadConfig(path string, sets []string) (config.Config, error) {
-	if _, found := findFlowerAppFolder(path); found {
+// LoadConfig is config.Load, which also accepts a Flower app.
+func LoadConfig(path string, sets []string) (config.Config, error) {
+	if _, found := FindAppFolder(path); found {
 		cfg, _, err := loadFlowerAppConfig(path, sets, true)
 		return cfg, err
 	}
@@ -102,7 +103,7 @@ type flowerAppPlan struct {
 // loadFlowerAppConfig returns the config of a Flower app: what the app means in Flower, then its
 // weir.yaml, then sets. With isLive, the config is for a run on this machine.
 func loadFlowerAppConfig(app string, sets []string, isLive bool) (cfg config.Config, _ *flowerAppPlan, _ error) {
-	dir, _ := findFlowerAppFolder(app)
+	dir, _ := FindAppFolder(app)
 	abs, err := filepath.Abs(dir)
 	if err != nil {
 		return config.Config{}, nil, err
@@ -110,7 +111,7 @@ func loadFlowerAppConfig(app string, sets []string, isLive bool) (cfg config.Con
 	path := filepath.Join(dir, flowerConfigFile)
 	base := []string{
 		fmt.Sprintf("name=%q", filepath.Base(abs)), "problem.kind=program",
-		fmt.Sprintf("problem.command=[%s, -m, %s]", localPythonCommand(), flowerPythonModule),
+		fmt.Sprintf("problem.command=[%s, -m, %s]", localPythonCommand(), FlowerPythonModule),
 	}
 	if strings.HasSuffix(app, ".py") {
 		base = append(base, fmt.Sprintf("problem.args.weir.server=[%q]", filepath.Base(app)))
@@ -118,8 +119,8 @@ func loadFlowerAppConfig(app string, sets []string, isLive bool) (cfg config.Con
 	// These are the user's settings alone. Any error in them occurs again in the final config.
 	user, userErr := config.LoadOver(base, path, sets)
 	trainer, isProgram := user.Problem.Config.(program.Config)
-	if !isProgram || !isFlowerApp(user) {
-		return user, nil, cmp.Or(userErr, user.Fault("problem.command", "must end with -m %s for a Flower app", flowerPythonModule))
+	if !isProgram || !IsApp(user) {
+		return user, nil, cmp.Or(userErr, user.Fault("problem.command", "must end with -m %s for a Flower app", FlowerPythonModule))
 	}
 	clients := 0
 	if slices.ContainsFunc([]string{"clients.count", "clients.durations", "clients.file"}, user.IsSet) {
@@ -234,31 +235,31 @@ func explainPlanFailure(output, python string) error {
 		reason, _, _ = strings.Cut(reason, "\n")
 		return errors.New(reason)
 	}
-	if strings.Contains(output, "No module named 'weir'") || strings.Contains(output, "No module named "+flowerPythonModule) {
+	if strings.Contains(output, "No module named 'weir'") || strings.Contains(output, "No module named "+FlowerPythonModule) {
 		return fmt.Errorf("%s lacks this release of the package weir: install it beside the app's dependencies", python)
 	}
 	return fmt.Errorf("the app failed to start:\n%s", output[max(0, strings.LastIndex(output, "Traceback (most recent call last)")):])
 }
 
-// isFlowerApp reports whether a config runs a Flower app.
-func isFlowerApp(cfg config.Config) bool {
+// IsApp reports whether a config runs a Flower app.
+func IsApp(cfg config.Config) bool {
 	trainer, _ := cfg.Problem.Config.(program.Config)
-	return len(trainer.Command) > 2 && trainer.Command[len(trainer.Command)-1] == flowerPythonModule
+	return len(trainer.Command) > 2 && trainer.Command[len(trainer.Command)-1] == FlowerPythonModule
 }
 
-// runFlowerPostTraining gives the result of a finished run to the Flower app's code after training,
+// RunPostTraining gives the result of a finished run to the Flower app's code after training,
 // if the run has an app.
-func (j *folderRun) runFlowerPostTraining(ctx context.Context, term console.Terminal) error {
-	trainer, _ := j.cfg.Problem.Config.(program.Config)
-	if !isFlowerApp(j.cfg) {
+func RunPostTraining(ctx context.Context, term console.Terminal, server *Server, cfg config.Config, runDir string) error {
+	trainer, _ := cfg.Problem.Config.(program.Config)
+	if !IsApp(cfg) {
 		return nil
 	}
-	dir, err := filepath.Abs(j.dir)
+	dir, err := filepath.Abs(runDir)
 	if err != nil {
 		return err
 	}
-	if isLive, err := j.flowerServer.finish(ctx, dir, term.Err); err != nil {
-		return fmt.Errorf("the ServerApp failed after training (%w); the model is in %s", err, shellQuote(j.dir))
+	if isLive, err := server.finish(ctx, dir, term.Err); err != nil {
+		return fmt.Errorf("the ServerApp failed after training (%w); the model is in %s", err, display.ShellQuote(runDir))
 	} else if isLive {
 		return nil
 	}
@@ -266,38 +267,24 @@ func (j *folderRun) runFlowerPostTraining(ctx context.Context, term console.Term
 	cmd.Dir, cmd.Stdout, cmd.Stderr = string(trainer.Folder), term.Err, term.Err
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("the ServerApp failed after training (%w); the model is in %s. Repeat this step with: %s finish %[2]s",
-			err, shellQuote(j.dir), strings.Join(trainer.Command, " "))
+			err, display.ShellQuote(runDir), strings.Join(trainer.Command, " "))
 	}
 	return nil
 }
 
-// suggestFlowerNextCommand returns the overrides that are worth trying after a Flower app has run
-// as in Flower, or else "".
-func (j *folderRun) suggestFlowerNextCommand() string {
-	if _, asInFlower := j.cfg.Aggregate.Weights.(aggregate.Samples); !asInFlower || !isFlowerApp(j.cfg) {
-		return ""
-	}
-	asynchronous := "aggregate.memory=mean"
-	if j.cfg.Combines() {
-		asynchronous = "aggregate.kind=fedbuff"
-	}
-	return fmt.Sprintf("%s --set %s    # asynchronous: no round waits for its slowest client\n"+
-		"      %[1]s --set compress.kind=topk    # compressed updates", j.rerunCommand, asynchronous)
-}
-
-// loadConfigForSites is loadConfig for a service, whose sites cannot reach a live ServerApp.
-func loadConfigForSites(path string, sets []string) (config.Config, error) {
-	if _, found := findFlowerAppFolder(path); found {
+// LoadConfigForSites is loadConfig for a service, whose sites cannot reach a live ServerApp.
+func LoadConfigForSites(path string, sets []string) (config.Config, error) {
+	if _, found := FindAppFolder(path); found {
 		cfg, _, err := loadFlowerAppConfig(path, sets, false)
 		return cfg, err
 	}
 	return config.Load(path, sets)
 }
 
-// prepareAppForSites adapts the config of a Flower app to a service, if path names an app. It refuses, by the
+// PrepareAppForSites adapts the config of a Flower app to a service, if path names an app. It refuses, by the
 // strategy's name, an aggregation that the servers would have to run in Python.
-func prepareAppForSites(term console.Terminal, path string, sets []string, cfg *config.Config) error {
-	dir, found := findFlowerAppFolder(path)
+func PrepareAppForSites(term console.Terminal, path string, sets []string, cfg *config.Config) error {
+	dir, found := FindAppFolder(path)
 	if !found {
 		return nil
 	}
@@ -323,12 +310,12 @@ var flowerCopiesWarning sync.Once
 // localPythonCommand returns, as a YAML value, the interpreter that belongs to this executable.
 func localPythonCommand() string {
 	self, _ := os.Executable() //nolint:errcheck // on failure, the commands on PATH are used
-	return pythonCommand(self)
+	return PythonCommand(self)
 }
 
-// writeFlowerStarterConfig writes the weir.yaml of a Flower app. Its only setting is the app's own
+// WriteStarterConfig writes the weir.yaml of a Flower app. Its only setting is the app's own
 // number of clients.
-func writeFlowerStarterConfig(term console.Terminal, dir string) error {
+func WriteStarterConfig(term console.Terminal, dir string) error {
 	path := filepath.Join(dir, flowerConfigFile)
 	if _, err := os.Lstat(path); err == nil {
 		return console.Usagef("%s is there already, and stays as it is", path)
@@ -357,6 +344,6 @@ clients:
 		return err
 	}
 	self, _ := os.Executable() //nolint:errcheck // on failure, the command on PATH is shown
-	_, err = fmt.Fprintf(term.Out, "wrote %s for this Flower app\nnext: %s sim %s\n", path, weirCommand(self), shellQuote(dir))
+	_, err = fmt.Fprintf(term.Out, "wrote %s for this Flower app\nnext: %s sim %s\n", path, WeirCommand(self), display.ShellQuote(dir))
 	return err
 }

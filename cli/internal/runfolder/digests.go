@@ -1,4 +1,4 @@
-package cli
+package runfolder
 
 import (
 	"crypto/sha256"
@@ -20,15 +20,15 @@ import (
 	"weir/problem/learn/dataset"
 )
 
-// digestsFile records the digests of a run's input files, so that --resume can detect changes.
-const digestsFile = "data.json"
+// DigestsFile records the digests of a run's input files, so that --resume can detect changes.
+const DigestsFile = "data.json"
 
-// fileDigests maps paths to SHA-256 digests. It serves as a cache, so each file is read only once.
-type fileDigests map[string]string
+// FileDigests maps paths to SHA-256 digests. It serves as a cache, so each file is read only once.
+type FileDigests map[string]string
 
 // hashInputs returns the digests of the files that the config's problem reads.
-func (d fileDigests) hashInputs(cfg config.Config) fileDigests {
-	found := fileDigests{}
+func (d FileDigests) hashInputs(cfg config.Config) FileDigests {
+	found := FileDigests{}
 	reads, is := cfg.Problem.Config.(problem.Reads)
 	if !is {
 		return found
@@ -59,9 +59,9 @@ func hashFile(path string) string {
 	return hex.EncodeToString(sum.Sum(nil))
 }
 
-// save writes the digests of the input files into dir, the folder of a new run. A private run has
+// Save writes the digests of the input files into dir, the folder of a new run. A private run has
 // none, since a digest would confirm a guess at the data.
-func (d fileDigests) save(dir string, cfg config.Config) error {
+func (d FileDigests) Save(dir string, cfg config.Config) error {
 	if cfg.Privacy.Enabled() {
 		return nil
 	}
@@ -72,31 +72,31 @@ func (d fileDigests) save(dir string, cfg config.Config) error {
 	return own.write(dir)
 }
 
-func (d fileDigests) write(dir string) error {
+func (d FileDigests) write(dir string) error {
 	text, err := json.MarshalIndent(d)
 	if err != nil {
 		return err
 	}
-	return atomicfile.WriteBytes(filepath.Join(dir, digestsFile), text)
+	return atomicfile.WriteBytes(filepath.Join(dir, DigestsFile), text)
 }
 
 // readDigests returns the digests that the run in dir recorded, or nil if its problem has no files.
-func readDigests(dir string) (d fileDigests, err error) {
-	text, err := os.ReadFile(filepath.Join(dir, digestsFile))
+func readDigests(dir string) (d FileDigests, err error) {
+	text, err := os.ReadFile(filepath.Join(dir, DigestsFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
 	if err := json.Unmarshal(text, &d); err != nil {
-		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, digestsFile), err)
+		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, DigestsFile), err)
 	}
 	return d, nil
 }
 
-// findChangedInputFile returns the path of an input file that has changed or disappeared since the
+// FindChangedInputFile returns the path of an input file that has changed or disappeared since the
 // run in dir began, or "".
-func (d fileDigests) findChangedInputFile(dir string, cfg config.Config) (string, error) {
+func (d FileDigests) FindChangedInputFile(dir string, cfg config.Config) (string, error) {
 	before, err := readDigests(dir)
 	if before == nil {
 		return "", err

@@ -1,4 +1,4 @@
-package cli
+package sweep
 
 import (
 	"errors"
@@ -7,13 +7,14 @@ import (
 	"strings"
 
 	"weir/cli/console"
+	"weir/cli/internal/flower"
 	"weir/config"
 	"weir/report"
 )
 
-// parseGrid parses the values of --over, each KEY=A,B with several keys separated by spaces. It
+// ParseGrid parses the values of --over, each KEY=A,B with several keys separated by spaces. It
 // returns the overrides of every grid point. Spaces and commas inside brackets belong to a value.
-func parseGrid(flags []string) ([][]string, error) {
+func ParseGrid(flags []string) ([][]string, error) {
 	if len(flags) == 0 {
 		return nil, nil
 	}
@@ -66,9 +67,9 @@ func splitOutsideBrackets(text string, separator rune) (parts []string) {
 	return parts
 }
 
-// withMeasuredMachines adds a file of measured machines to the overrides of a config. It rejects
+// WithMeasuredMachines adds a file of measured machines to the overrides of a config. It rejects
 // overrides of the keys that the file replaces.
-func withMeasuredMachines(file string, sets, over []string) ([]string, error) {
+func WithMeasuredMachines(file string, sets, over []string) ([]string, error) {
 	for _, set := range slices.Concat(sets, splitOutsideBrackets(strings.Join(over, " "), ' ')) {
 		key, _, _ := strings.Cut(set, "=")
 		for _, pair := range config.Rivals() {
@@ -80,13 +81,13 @@ func withMeasuredMachines(file string, sets, over []string) ([]string, error) {
 	return append(slices.Clone(sets), "clients.file="+file), nil
 }
 
-// validateMetricTarget rejects a target that the config's evaluations do not measure or cannot
+// ValidateMetricTarget rejects a target that the config's evaluations do not measure or cannot
 // reach.
-func validateMetricTarget(t *report.Target, path string, sets []string) error {
+func ValidateMetricTarget(t *report.Target, path string, sets []string) error {
 	if t == nil {
 		return nil
 	}
-	_, err := loadConfig(path, append(slices.Clone(sets), fmt.Sprintf("stop.target={metric: %s, value: %v}", t.Metric, t.Value)))
+	_, err := flower.LoadConfig(path, append(slices.Clone(sets), fmt.Sprintf("stop.target={metric: %s, value: %v}", t.Metric, t.Value)))
 	if invalid := (*config.Error)(nil); errors.As(err, &invalid) && invalid.Set != "" {
 		if field, inTarget := strings.CutPrefix(invalid.Key, "stop.target."); inTarget {
 			return console.Usagef("--target: %s: %v", field, invalid.Err)
@@ -95,31 +96,31 @@ func validateMetricTarget(t *report.Target, path string, sets []string) error {
 	return err
 }
 
-// configVariant is a config at one grid point of --over.
-type configVariant struct {
+// Variant is a config at one grid point of --over.
+type Variant struct {
 	config.Config
-	overrides []string // each KEY=VALUE; empty for the unchanged config
+	Overrides []string // each KEY=VALUE; empty for the unchanged config
 }
 
-// name returns the variant's overrides, or just the value if there is only one.
-func (v configVariant) name() string {
-	if len(v.overrides) == 1 {
-		_, value, _ := strings.Cut(v.overrides[0], "=")
+// Name returns the variant's overrides, or just the value if there is only one.
+func (v Variant) Name() string {
+	if len(v.Overrides) == 1 {
+		_, value, _ := strings.Cut(v.Overrides[0], "=")
 		return value
 	}
-	return strings.Join(v.overrides, " ")
+	return strings.Join(v.Overrides, " ")
 }
 
-// loadVariants loads a config unchanged, and with each combination of overrides. It drops overrides
+// LoadVariants loads a config unchanged, and with each combination of overrides. It drops overrides
 // that have no effect beside the others, such as aggregate.size with fedavg, and configs that equal
 // an earlier one.
-func loadVariants(path string, sets []string, combinations [][]string) (all []configVariant, err error) {
+func LoadVariants(path string, sets []string, combinations [][]string) (all []Variant, err error) {
 	if path == "-" && len(combinations) > 0 {
 		return nil, console.Usagef("--over needs a config file, since standard input can be read only once")
 	}
 	seen := map[string]bool{}
 	for _, own := range append([][]string{nil}, combinations...) {
-		load := func() (config.Config, error) { return loadConfig(path, slices.Concat(sets, own)) }
+		load := func() (config.Config, error) { return flower.LoadConfig(path, slices.Concat(sets, own)) }
 		c, err := load()
 		if err != nil {
 			used := slices.DeleteFunc(slices.Clone(own), func(set string) bool {
@@ -136,7 +137,7 @@ func loadVariants(path string, sets []string, combinations [][]string) (all []co
 		}
 		if text := string(c.YAML()); !seen[text] {
 			seen[text] = true
-			all = append(all, configVariant{c, own})
+			all = append(all, Variant{c, own})
 		}
 	}
 	return all, nil

@@ -1,6 +1,8 @@
-package cli
+package display
 
-import "strings"
+import (
+	"strings"
+)
 
 // latexEscaper escapes LaTeX's special characters.
 var latexEscaper = strings.NewReplacer(
@@ -10,12 +12,12 @@ var latexEscaper = strings.NewReplacer(
 	`±`, `$\pm$`, `×`, `$\times$`, `−`, `$-$`, `µ`, `$\mu$`, "\n", " ",
 )
 
-// formatLaTeX formats a booktabs table. The first row has the column names. The table is
+// FormatLaTeX formats a booktabs table. The first row has the column names. The table is
 // transposed, since a page is too narrow for all metrics side by side.
-func formatLaTeX(rows [][]string) string {
+func FormatLaTeX(rows [][]string) string {
 	var b strings.Builder
 	b.WriteString(`\begin{tabular}{l` + strings.Repeat("r", len(rows)-1) + "}\n\\toprule\n")
-	for i, row := range transpose(rows) {
+	for i, row := range Transpose(rows) {
 		for j, cell := range row {
 			row[j] = latexEscaper.Replace(cell)
 		}

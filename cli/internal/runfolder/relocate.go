@@ -1,4 +1,4 @@
-package cli
+package runfolder
 
 import (
 	"fmt"
@@ -20,14 +20,14 @@ import (
 // path is tried below each of the roots.
 type movedFiles struct {
 	roots    []string          // the parents of the run folder, nearest first, then the data folder
-	digests  fileDigests       // of the input files, by their former paths
+	digests  FileDigests       // of the input files, by their former paths
 	commands map[string]string // by section, such as problem: the words of its command
 	moves    map[string]string // from former paths to present ones
 }
 
-// followMovedFiles updates the paths in the run folder dir to where its input files are now, and
+// FollowMovedFiles updates the paths in the run folder dir to where its input files are now, and
 // reports each change. It leaves a path alone if the path exists, or if it finds no file that matches.
-func followMovedFiles(dir, dataDir string, notices io.Writer) error {
+func FollowMovedFiles(dir, dataDir string, notices io.Writer) error {
 	path := filepath.Join(dir, record.ConfigFile)
 	text, err := config.ReadFile(path)
 	if err != nil {
@@ -116,7 +116,7 @@ func (m *movedFiles) holdsSameFiles(path, candidate string, hasSameName bool) bo
 	}
 	isRecorded := false
 	for file, digest := range m.digests {
-		if rest, found := cutPathPrefix(file, path); found {
+		if rest, found := CutPathPrefix(file, path); found {
 			if isRecorded = true; hashFile(candidate+rest) != digest {
 				return false
 			}
@@ -125,8 +125,8 @@ func (m *movedFiles) holdsSameFiles(path, candidate string, hasSameName bool) bo
 	return isRecorded || hasSameName
 }
 
-// cutPathPrefix returns the rest of file after path, if file is path, its compressed form, or in it.
-func cutPathPrefix(file, path string) (rest string, found bool) {
+// CutPathPrefix returns the rest of file after path, if file is path, its compressed form, or in it.
+func CutPathPrefix(file, path string) (rest string, found bool) {
 	rest, found = strings.CutPrefix(file, path)
 	return rest, found && (rest == "" || rest == ".gz" || os.IsPathSeparator(rest[0]))
 }
@@ -155,8 +155,8 @@ func holdsProgram(dir, command string) bool {
 
 // moveDigests returns the digests by the files' present paths. A file that the config does not name,
 // such as test.csv, has kept its place relative to one that it does.
-func (m *movedFiles) moveDigests() fileDigests {
-	moved := fileDigests{}
+func (m *movedFiles) moveDigests() FileDigests {
+	moved := FileDigests{}
 	for file, digest := range m.digests {
 		to := file
 		for _, from := range slices.Sorted(maps.Keys(m.moves)) {

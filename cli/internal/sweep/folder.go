@@ -1,4 +1,4 @@
-package cli
+package sweep
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"weir/cli/internal/runfolder"
 	"weir/config"
 	"weir/internal/dirlock"
 	"weir/ledger"
@@ -22,7 +23,7 @@ type sweepFolder struct {
 	dir, dataDir string
 
 	mu        sync.Mutex
-	digests   fileDigests
+	digests   runfolder.FileDigests
 	isIndexed map[string]bool     // by the run's folder
 	folders   map[string][]string // by the text of their config
 	changed   map[string]string   // by config: an input file that has changed since a run of it began
@@ -30,10 +31,10 @@ type sweepFolder struct {
 	rules ledger.Rules
 }
 
-// openSweepFolder indexes the runs in dir.
-func openSweepFolder(dir, dataDir string) (*sweepFolder, error) {
+// openFolder indexes the runs in dir.
+func openFolder(dir, dataDir string) (*sweepFolder, error) {
 	f := &sweepFolder{
-		dir: dir, dataDir: dataDir, digests: fileDigests{}, rules: ledger.NewestRules,
+		dir: dir, dataDir: dataDir, digests: runfolder.FileDigests{}, rules: ledger.NewestRules,
 		isIndexed: map[string]bool{}, folders: map[string][]string{}, changed: map[string]string{},
 	}
 	return f, f.indexNewRuns()
@@ -52,14 +53,14 @@ func (f *sweepFolder) indexNewRuns() error {
 		if f.isIndexed[run] {
 			continue
 		}
-		if err := followMovedFiles(run, f.dataDir, io.Discard); err != nil {
+		if err := runfolder.FollowMovedFiles(run, f.dataDir, io.Discard); err != nil {
 			return err
 		}
 		cfg, err := config.LoadRun(filepath.Join(run, record.ConfigFile), nil)
 		if err != nil {
 			continue // not a run yet, or written by an incompatible version of weir
 		}
-		file, err := f.digests.findChangedInputFile(run, cfg)
+		file, err := f.digests.FindChangedInputFile(run, cfg)
 		if err != nil {
 			return err
 		}
@@ -79,7 +80,7 @@ func (f *sweepFolder) indexNewRuns() error {
 // isReusable reports whether the run in dir has finished, or can be resumed.
 func isReusable(dir string) bool {
 	by, err := record.StoppedBy(dir)
-	return err == nil && (by != "" || pathExists(dir, checkpointFile))
+	return err == nil && (by != "" || runfolder.PathExists(dir, runfolder.CheckpointFile))
 }
 
 // findRun returns the folder of a reusable run of cfg. If there is none, changedFile may name the
@@ -132,17 +133,17 @@ func (f *sweepFolder) claimRun(ctx context.Context, cfg config.Config, onWait fu
 // openRun returns the record in existingDir if that run has finished. Otherwise it returns the run to
 // simulate: the unfinished run in existingDir, or a new run if existingDir is "". A new run gets the
 // folder NAME-number if that is free, so that folders do not depend on the order in which shards start.
-func (f *sweepFolder) openRun(cfg config.Config, number int, existingDir string) (*record.Loaded, *folderRun, error) {
+func (f *sweepFolder) openRun(cfg config.Config, number int, existingDir string) (*record.Loaded, *runfolder.Run, error) {
 	if existingDir == "" {
 		out := filepath.Join(f.dir, fmt.Sprintf("%s-%d", cfg.Name, number))
 		if os.Mkdir(out, 0o777) != nil {
 			out = ""
 		}
-		folder, err := createRunFolder(out, f.dir, cfg.Name)
+		folder, err := runfolder.Create(out, f.dir, cfg.Name)
 		if err != nil {
 			return nil, nil, err
 		}
-		j, err := beginRun(cfg, folder)
+		j, err := runfolder.Begin(cfg, folder)
 		return nil, j, err
 	}
 	by, err := record.StoppedBy(existingDir)
@@ -150,7 +151,7 @@ func (f *sweepFolder) openRun(cfg config.Config, number int, existingDir string)
 		return nil, nil, err
 	}
 	if by == "" {
-		j, err := resumeRun(existingDir, nil)
+		j, err := runfolder.Resume(existingDir, nil)
 		return nil, j, err
 	}
 	run, err := record.Open(existingDir)

@@ -1,4 +1,4 @@
-package cli
+package remote
 
 import (
 	"context"
@@ -13,28 +13,29 @@ import (
 	"weir/service/keeper"
 )
 
-// logMirror copies the logs of a submitted run into a local folder as they grow. Each server has
+// LogMirror copies the logs of a submitted run into a local folder as they grow. Each server has
 // the log of its own node, and the logs that sites have sent to it.
-type logMirror struct {
-	run     *serviceRun
+type LogMirror struct {
+	run     *Run
 	dir     string
 	offsets map[string]map[string]int64 // bytes already copied, by server and log name
 }
 
-func newLogMirror(run *serviceRun, dir string) *logMirror {
-	return &logMirror{run, dir, map[string]map[string]int64{}}
+// NewLogMirror returns a mirror of a run's logs in the folder dir.
+func NewLogMirror(run *Run, dir string) *LogMirror {
+	return &LogMirror{run, dir, map[string]map[string]int64{}}
 }
 
 // logFetchTimeout limits one request for new log lines. The logs of an unreachable server are
 // skipped.
 const logFetchTimeout = 10 * time.Second
 
-// update copies the new lines from all servers, and reports whether the run is still unfinished.
-func (m *logMirror) update(ctx context.Context) (bool, error) {
+// Update copies the new lines from all servers, and reports whether the run is still unfinished.
+func (m *LogMirror) Update(ctx context.Context) (bool, error) {
 	if err := errors.Join(m.run.refresh(ctx), os.MkdirAll(filepath.Join(m.dir, keeper.LogsFolder), 0o700)); err != nil {
 		return false, err
 	}
-	servers := m.run.link.Membership().Servers
+	servers := m.run.Link.Membership().Servers
 	faults := make([]error, len(servers))
 	var all sync.WaitGroup
 	for i, server := range servers {
@@ -50,14 +51,14 @@ func (m *logMirror) update(ctx context.Context) (bool, error) {
 			return !m.run.State.IsFinished(), nil
 		}
 	}
-	return false, refusalAsUsageError(faults[0])
+	return false, RefusalAsUsageError(faults[0])
 }
 
-func (m *logMirror) copyFromServer(ctx context.Context, server service.Member, offsets map[string]int64) error {
+func (m *LogMirror) copyFromServer(ctx context.Context, server service.Member, offsets map[string]int64) error {
 	for more := true; more; {
 		var news map[string][]byte
 		within, cancel := context.WithTimeout(ctx, logFetchTimeout)
-		err := m.run.link.CallServer(within, server, m.run.apiPath("/logs"), offsets, &news)
+		err := m.run.Link.CallServer(within, server, m.run.APIPath("/logs"), offsets, &news)
 		cancel()
 		if err != nil {
 			return err
@@ -78,3 +79,6 @@ func (m *logMirror) copyFromServer(ctx context.Context, server service.Member, o
 	}
 	return nil
 }
+
+// LogPollInterval is the time between two polls for new log lines.
+const LogPollInterval = 200 * time.Millisecond

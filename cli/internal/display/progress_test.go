@@ -1,4 +1,4 @@
-package cli
+package display
 
 import (
 	"strings"
@@ -24,7 +24,7 @@ func TestProgressFits(t *testing.T) {
 
 // A run that has lost its leader had one before.
 func TestProgressWithoutALeader(t *testing.T) {
-	if got := formatClusterProgress(web.Status{Version: 12}); strings.Contains(got, "yet") || !strings.Contains(got, "leader") {
+	if got := FormatClusterProgress(web.Status{Version: 12}); strings.Contains(got, "yet") || !strings.Contains(got, "leader") {
 		t.Errorf("at version 12 without a leader: %q", got)
 	}
 }

@@ -1,4 +1,4 @@
-package cli
+package flower
 
 import (
 	"bufio"
@@ -25,7 +25,7 @@ import (
 // python/weir/flower/server.py.
 
 const (
-	flowerServerVariable = "WEIR_FLOWER_SERVER" // tells trainers the ServerApp's socket
+	ServerVariable = "WEIR_FLOWER_SERVER" // tells trainers the ServerApp's socket
 
 	// flowerPlanTimeout allows for an app that downloads its model and data when it starts.
 	flowerPlanTimeout = time.Hour
@@ -42,9 +42,9 @@ type flowerPlanRequest struct {
 	IsLive  bool           `json:"live"`
 }
 
-// flowerServer is the process of a live ServerApp. The methods of a nil server do nothing.
-type flowerServer struct {
-	plan     *flowerAppPlan
+// Server is the process of a live ServerApp. The methods of a nil server do nothing.
+type Server struct {
+	Plan     *flowerAppPlan
 	cmd      *exec.Cmd
 	commands *os.File
 	exited   chan struct{}
@@ -61,7 +61,7 @@ var flowerPlanCache sync.Map
 
 // queryFlowerAppPlan asks the Python package what an app needs. It takes as long as importing the app.
 // The server is nil unless it has stayed alive.
-func queryFlowerAppPlan(dir string, trainer program.Config, r flowerPlanRequest) (*flowerAppPlan, *flowerServer, error) {
+func queryFlowerAppPlan(dir string, trainer program.Config, r flowerPlanRequest) (*flowerAppPlan, *Server, error) {
 	key := fmt.Sprint(dir, trainer.Command, r.Args, r.Clients, r.IsLive)
 	if known, ok := flowerPlanCache.Load(key); ok {
 		return known.(*flowerAppPlan), nil, nil //nolint:errcheck // the map holds only plans
@@ -70,20 +70,20 @@ func queryFlowerAppPlan(dir string, trainer program.Config, r flowerPlanRequest)
 	if err != nil {
 		return nil, nil, err
 	}
-	if flowerPlanCache.Store(key, s.plan); s.plan.Address == "" {
-		s.close()
-		return s.plan, nil, nil
+	if flowerPlanCache.Store(key, s.Plan); s.Plan.Address == "" {
+		s.Close()
+		return s.Plan, nil, nil
 	}
-	return s.plan, s, nil
+	return s.Plan, s, nil
 }
 
 // startFlowerServer runs an app until it starts its strategy.
-func startFlowerServer(dir string, trainer program.Config, r flowerPlanRequest) (*flowerServer, error) {
+func startFlowerServer(dir string, trainer program.Config, r flowerPlanRequest) (*Server, error) {
 	request, err := json.Marshal(r)
 	if err != nil {
 		return nil, fmt.Errorf("problem.args: %w", err)
 	}
-	s := &flowerServer{plan: &flowerAppPlan{}, exited: make(chan struct{})}
+	s := &Server{Plan: &flowerAppPlan{}, exited: make(chan struct{})}
 	s.cmd = exec.Command(trainer.Command[0], slices.Concat(trainer.Command[1:], []string{"plan"})...)
 	s.cmd.Dir, s.cmd.Stdin, s.cmd.Env = dir, bytes.NewReader(request), append(os.Environ(), "PYTHONUNBUFFERED=1")
 	for _, name := range []string{"OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS"} { // results may depend on them
@@ -96,15 +96,15 @@ func startFlowerServer(dir string, trainer program.Config, r flowerPlanRequest) 
 	defer answer.Close()
 	defer time.AfterFunc(flowerPlanTimeout, func() { _ = s.cmd.Process.Kill() }).Stop()
 	line, _ := bufio.NewReader(answer).ReadBytes('\n') // the package of 0.3.0 writes no line break
-	if json.Unmarshal(line, s.plan) != nil {
-		s.close()
+	if json.Unmarshal(line, s.Plan) != nil {
+		s.Close()
 		return nil, explainPlanFailure(strings.Join(s.heldLines, "\n"), trainer.Command[0])
 	}
 	return s, nil
 }
 
 // startProcess starts s.cmd, and returns its standard output.
-func (s *flowerServer) startProcess() (*os.File, error) {
+func (s *Server) startProcess() (*os.File, error) {
 	commands, ours, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -141,7 +141,7 @@ func (s *flowerServer) startProcess() (*os.File, error) {
 	return answer, nil
 }
 
-func (s *flowerServer) forwardLine(line string) {
+func (s *Server) forwardLine(line string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.print != nil {
@@ -151,7 +151,7 @@ func (s *flowerServer) forwardLine(line string) {
 	}
 }
 
-func (s *flowerServer) reportDeath() {
+func (s *Server) reportDeath() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.warn != nil {
@@ -159,14 +159,14 @@ func (s *flowerServer) reportDeath() {
 	}
 }
 
-func (s *flowerServer) setDeathWarning(warn func(line string)) {
+func (s *Server) setDeathWarning(warn func(line string)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.warn = warn
 }
 
 // printTo passes the app's output, including what was held, to a function.
-func (s *flowerServer) printTo(print func(line string)) {
+func (s *Server) printTo(print func(line string)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, line := range s.heldLines {
@@ -178,30 +178,30 @@ func (s *flowerServer) printTo(print func(line string)) {
 // parkedFlowerServer is the server of the config that was loaded last, which a run of it takes over.
 var parkedFlowerServer struct {
 	sync.Mutex
-	server *flowerServer
+	server *Server
 	digest string
 }
 
 // parkFlowerServer keeps a server, which may be nil, for a run of cfg.
-func parkFlowerServer(s *flowerServer, cfg config.Config) {
-	if s == nil || !isFlowerApp(cfg) {
-		s.close()
+func parkFlowerServer(s *Server, cfg config.Config) {
+	if s == nil || !IsApp(cfg) {
+		s.Close()
 		return
 	}
 	p := &parkedFlowerServer
 	p.Lock()
 	defer p.Unlock()
-	p.server.close()
+	p.server.Close()
 	p.server, p.digest = s, cfg.Digest()
 }
 
 // takeFlowerServer returns the parked server if it belongs to cfg, and otherwise closes it.
-func takeFlowerServer(cfg config.Config) (s *flowerServer) {
+func takeFlowerServer(cfg config.Config) (s *Server) {
 	p := &parkedFlowerServer
 	p.Lock()
 	defer p.Unlock()
 	if s, p.server = p.server, nil; s != nil && p.digest != cfg.Digest() {
-		s.close()
+		s.Close()
 		return nil
 	}
 	return s
@@ -213,29 +213,29 @@ func describeFlowerCopies(when string) string {
 		"remember, such as a history or the best model, is lost; its result is rebuilt from the run's record (docs/flower.md)"
 }
 
-// flowerRun says how a run of a Flower app starts.
-type flowerRun struct {
-	isResumed, isSimulated bool
-	print                  func(line string) // receives the app's output; may be nil
-	notify                 func(line string) // receives weir's own lines; may be nil
+// Run says how a run of a Flower app starts.
+type Run struct {
+	IsResumed, IsSimulated bool
+	Print                  func(line string) // receives the app's output; may be nil
+	Notify                 func(line string) // receives weir's own lines; may be nil
 }
 
-// openFlowerServer starts the rounds of the live ServerApp, and returns nil if the run has none.
-func openFlowerServer(cfg config.Config, r flowerRun) (s *flowerServer, err error) {
+// OpenServer starts the rounds of the live ServerApp, and returns nil if the run has none.
+func OpenServer(cfg config.Config, r Run) (s *Server, err error) {
 	trainer, _ := cfg.Problem.Config.(program.Config)
 	own, _ := trainer.Args["weir"].(map[string]any)
-	if !isFlowerApp(cfg) || own["live"] != true {
+	if !IsApp(cfg) || own["live"] != true {
 		return nil, nil //nolint:nilnil // the run needs none
 	}
-	for _, callback := range []*func(string){&r.print, &r.notify} {
+	for _, callback := range []*func(string){&r.Print, &r.Notify} {
 		if *callback == nil {
 			*callback = func(string) {}
 		}
 	}
 	versions := countVersionsPerRound(cfg)
-	if when := explainFlowerCopies(cfg, versions, r.isResumed); when != "" {
-		takeFlowerServer(cfg).close()
-		r.notify(describeFlowerCopies(when))
+	if when := explainFlowerCopies(cfg, versions, r.IsResumed); when != "" {
+		takeFlowerServer(cfg).Close()
+		r.Notify(describeFlowerCopies(when))
 		return nil, nil //nolint:nilnil // the run cannot have one
 	}
 	if s = takeFlowerServer(cfg); s == nil {
@@ -244,18 +244,18 @@ func openFlowerServer(cfg config.Config, r flowerRun) (s *flowerServer, err erro
 			return nil, err
 		}
 	}
-	for _, line := range s.plan.describe() {
-		r.notify(line)
+	for _, line := range s.Plan.describe() {
+		r.Notify(line)
 	}
-	s.printTo(r.print)
-	s.setDeathWarning(r.notify)
+	s.printTo(r.Print)
+	s.setDeathWarning(r.Notify)
 	rounds := (cfg.Stop.Versions + versions - 1) / versions
 	if rounds == 0 {
 		rounds = maxFlowerRounds
 	}
 	return s, s.sendCommand(map[string]any{
 		"rounds": rounds, "versions_per_round": versions, "exact": own["exact"] != false, "combines": cfg.Combines(),
-		"trains_all": cfg.InFlight() == cfg.Clients.Count, "has_start": cfg.Problem.Start != "", "is_simulated": r.isSimulated,
+		"trains_all": cfg.InFlight() == cfg.Clients.Count, "has_start": cfg.Problem.Start != "", "is_simulated": r.IsSimulated,
 	})
 }
 
@@ -284,7 +284,7 @@ func explainFlowerCopies(cfg config.Config, versionsPerRound int, isResumed bool
 	return ""
 }
 
-func (s *flowerServer) sendCommand(command any) error {
+func (s *Server) sendCommand(command any) error {
 	line, err := json.Marshal(command)
 	if err == nil {
 		_, err = s.commands.Write(append(line, '\n'))
@@ -292,16 +292,16 @@ func (s *flowerServer) sendCommand(command any) error {
 	return err
 }
 
-// environment returns the variables with which trainers find the server.
-func (s *flowerServer) environment() []string {
+// Environment returns the variables with which trainers find the server.
+func (s *Server) Environment() []string {
 	if s == nil {
 		return nil
 	}
-	return []string{flowerServerVariable + "=" + s.plan.Address}
+	return []string{ServerVariable + "=" + s.Plan.Address}
 }
 
 // finish lets the ServerApp run its code after training, and reports whether it was alive to do so.
-func (s *flowerServer) finish(ctx context.Context, runDir string, out io.Writer) (wasAlive bool, err error) {
+func (s *Server) finish(ctx context.Context, runDir string, out io.Writer) (wasAlive bool, err error) {
 	if s == nil {
 		return false, nil
 	}
@@ -315,8 +315,8 @@ func (s *flowerServer) finish(ctx context.Context, runDir string, out io.Writer)
 	return true, s.exitErr
 }
 
-// close ends the process.
-func (s *flowerServer) close() {
+// Close ends the process.
+func (s *Server) Close() {
 	if s == nil {
 		return
 	}

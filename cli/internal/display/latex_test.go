@@ -1,9 +1,11 @@
-package cli
+package display
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestLaTeXKeepsTextAsText(t *testing.T) {
-	got := formatLaTeX([][]string{{"run", "test_accuracy", "[bytes]"}, {`a&b \input{x}`, "84% ± 1", "3 MB"}})
+	got := FormatLaTeX([][]string{{"run", "test_accuracy", "[bytes]"}, {`a&b \input{x}`, "84% ± 1", "3 MB"}})
 	want := `\begin{tabular}{lr}
 \toprule
 run & a\&b \textbackslash{}input\{x\} \\

@@ -1,4 +1,4 @@
-package cli
+package display
 
 import (
 	"fmt"
@@ -20,12 +20,12 @@ import (
 	"weir/simulate"
 )
 
-// progressLineInterval is the minimum time between progress lines when there is no terminal.
-var progressLineInterval = 3 * time.Second
+// ProgressLineInterval is the minimum time between progress lines when there is no terminal.
+var ProgressLineInterval = 3 * time.Second
 
-// progressDisplay displays the progress of a run. On a terminal it redraws one line; elsewhere it
+// Progress displays the progress of a run. On a terminal it redraws one line; elsewhere it
 // prints a line every few seconds.
-type progressDisplay struct {
+type Progress struct {
 	out                 io.Writer // nil disables the progress display
 	errOut              io.Writer // receives the messages that are shown even with --quiet
 	runName             string
@@ -37,27 +37,29 @@ type progressDisplay struct {
 // redrawInterval is the minimum time between two redraws of the line on a terminal.
 const redrawInterval = 100 * time.Millisecond
 
-func newProgressDisplay(out io.Writer, cfg config.Config, quiet bool) *progressDisplay {
-	p := &progressDisplay{out: out, errOut: out, lastPrintTime: time.Now(), runName: cfg.Name}
+// NewProgress returns the progress display of a run. With quiet it shows only notices.
+func NewProgress(out io.Writer, cfg config.Config, quiet bool) *Progress {
+	p := &Progress{out: out, errOut: out, lastPrintTime: time.Now(), runName: cfg.Name}
 	if quiet {
 		p.out = nil
 	}
 	return p
 }
 
-func isTerminal(w io.Writer) bool {
+// IsTerminal reports whether w is a terminal.
+func IsTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// showVersion is called after every version of a simulated run.
-func (p *progressDisplay) showVersion(at simulate.Progress) {
-	p.update(at.Done, func() string { return formatSimProgress(at) })
+// ShowVersion is called after every version of a simulated run.
+func (p *Progress) ShowVersion(at simulate.Progress) {
+	p.Update(at.Done, func() string { return formatSimProgress(at) })
 }
 
-// trackSimulations returns a callback that shows the combined progress of several simulations.
+// TrackSimulations returns a callback that shows the combined progress of several simulations.
 // weight returns the fraction of the total work that one complete simulation makes up.
-func (p *progressDisplay) trackSimulations(weight func(measure.Candidate) float64) func(measure.Candidate, int, simulate.Progress) {
+func (p *Progress) TrackSimulations(weight func(measure.Candidate) float64) func(measure.Candidate, int, simulate.Progress) {
 	type one struct {
 		name string
 		draw int
@@ -67,20 +69,20 @@ func (p *progressDisplay) trackSimulations(weight func(measure.Candidate) float6
 		now := at.Done * weight(c)
 		sum += now - done[one{c.Name, draw}]
 		done[one{c.Name, draw}] = now
-		p.update(sum, func() string { return c.Name + "  " + formatSimProgress(at) })
+		p.Update(sum, func() string { return c.Name + "  " + formatSimProgress(at) })
 	}
 }
 
-// update shows the finished fraction of the run and a text, rate-limited, unless progress is off.
-func (p *progressDisplay) update(done float64, text func() string) {
+// Update shows the finished fraction of the run and a text, rate-limited, unless progress is off.
+func (p *Progress) Update(done float64, text func() string) {
 	if p.startTime.IsZero() {
 		p.startTime, p.fractionDoneAtStart = time.Now(), done
 	}
 	since := time.Since(p.lastPrintTime)
-	if p.out == nil || since < min(redrawInterval, progressLineInterval) {
+	if p.out == nil || since < min(redrawInterval, ProgressLineInterval) {
 		return
 	}
-	width := terminalWidth(p.out)
+	width := TerminalWidth(p.out)
 	switch {
 	case width > 0 && since >= redrawInterval:
 		p.lastPrintTime = time.Now()
@@ -90,29 +92,29 @@ func (p *progressDisplay) update(done float64, text func() string) {
 			left = fmt.Sprintf("  %v left", rest.Round(time.Second))
 		}
 		redrawLine(p.out, width, fmt.Sprintf("%.0f%%%s  %s", 100*done, left, text()))
-	case width == 0 && since >= max(progressLineInterval, min(p.lastPrintTime.Sub(p.startTime)/20, time.Minute)):
+	case width == 0 && since >= max(ProgressLineInterval, min(p.lastPrintTime.Sub(p.startTime)/20, time.Minute)):
 		// The interval grows with the age of the run, so that the logs of long runs stay short.
 		p.lastPrintTime = time.Now()
 		fmt.Fprintf(p.out, "%s: %.0f%%  %s\n", p.runName, 100*done, text())
 	}
 }
 
-// printNotice prints a message that stays on the screen, even if progress is off.
-func (p *progressDisplay) printNotice(text string) {
-	p.clearLine()
+// PrintNotice prints a message that stays on the screen, even if progress is off.
+func (p *Progress) PrintNotice(text string) {
+	p.ClearLine()
 	fmt.Fprintf(p.errOut, "weir: %s\n", text)
 }
 
-// printLine prints a line, such as a trainer's output, unless progress is off.
-func (p *progressDisplay) printLine(line string) {
+// PrintLine prints a line, such as a trainer's output, unless progress is off.
+func (p *Progress) PrintLine(line string) {
 	if p.out != nil {
-		p.clearLine()
+		p.ClearLine()
 		fmt.Fprintln(p.out, line)
 	}
 }
 
-// printPolicy prints the run's aggregation policy, unless progress is off.
-func (p *progressDisplay) printPolicy(cfg config.Config) {
+// PrintPolicy prints the run's aggregation policy, unless progress is off.
+func (p *Progress) PrintPolicy(cfg config.Config) {
 	if p.out != nil {
 		fmt.Fprintf(p.out, "policy: %s\n", cfg.Policy())
 	}
@@ -121,18 +123,18 @@ func (p *progressDisplay) printPolicy(cfg config.Config) {
 	}
 }
 
-// printDataSummary prints a description of the run's data, unless progress is off.
-func (p *progressDisplay) printDataSummary(text string) {
+// PrintDataSummary prints a description of the run's data, unless progress is off.
+func (p *Progress) PrintDataSummary(text string) {
 	if p.out == nil || text == "" {
 		return
 	}
-	p.clearLine()
+	p.ClearLine()
 	fmt.Fprintf(p.out, "data: %s\n", text)
 }
 
-// clearLine erases the progress line on a terminal.
-func (p *progressDisplay) clearLine() {
-	if width := terminalWidth(p.out); width > 0 {
+// ClearLine erases the progress line on a terminal.
+func (p *Progress) ClearLine() {
+	if width := TerminalWidth(p.out); width > 0 {
 		redrawLine(p.out, width, "")
 	}
 }
@@ -155,9 +157,9 @@ func truncateFields(text string, width int) string {
 	return text
 }
 
-// terminalWidth returns the current number of columns of a terminal, and 0 for any other writer.
-func terminalWidth(w io.Writer) int {
-	if !isTerminal(w) {
+// TerminalWidth returns the current number of columns of a terminal, and 0 for any other writer.
+func TerminalWidth(w io.Writer) int {
+	if !IsTerminal(w) {
 		return 0
 	}
 	if width, _, err := term.GetSize(int(w.(*os.File).Fd())); err == nil && width > 0 {
@@ -209,8 +211,8 @@ func formatModelMetrics(loss float64, metric func(name string) (float64, bool)) 
 	return text
 }
 
-// formatClusterProgress describes the state of a cluster in one line.
-func formatClusterProgress(s web.Status) string {
+// FormatClusterProgress describes the state of a cluster in one line.
+func FormatClusterProgress(s web.Status) string {
 	switch {
 	case s.Leader == "":
 		return "electing a leader"
@@ -230,7 +232,7 @@ func formatClusterProgress(s web.Status) string {
 	case s.Model > 0:
 		return fmt.Sprintf("receiving the initial model: %.0f%%", 100*s.Model)
 	case s.Stall != "":
-		return fmt.Sprintf("version %d  %s  %s", s.Version, console.FormatSeconds(s.Time), replaceUnprintable(s.Stall))
+		return fmt.Sprintf("version %d  %s  %s", s.Version, console.FormatSeconds(s.Time), ReplaceUnprintable(s.Stall))
 	}
 	metric := func(name string) (float64, bool) {
 		v, measured := s.Metrics[name]

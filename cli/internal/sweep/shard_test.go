@@ -1,4 +1,4 @@
-package cli
+package sweep
 
 import (
 	"slices"
@@ -11,7 +11,7 @@ func FuzzShardsPartitionTheRuns(f *testing.F) {
 	}
 	f.Add("1/3", uint8(2), uint8(5)) // --over seed=1,2 leaves fewer runs than seeds
 	f.Fuzz(func(t *testing.T, text string, runs, seeds uint8) {
-		s, err := parseShard(text)
+		s, err := ParseShard(text)
 		if err != nil || text == "" || seeds == 0 || s.count > 1000 {
 			return
 		}
@@ -20,13 +20,13 @@ func FuzzShardsPartitionTheRuns(f *testing.F) {
 		}
 		var all []int
 		for index := range s.count {
-			own := shard{index, s.count}.selectRuns(int(runs), int(seeds))
+			own := Shard{index, s.count}.SelectRuns(int(runs), int(seeds))
 			if extra := len(own) - int(runs)/s.count; extra < 0 || extra > 1 {
 				t.Errorf("shard %d/%d has %d of %d runs", index, s.count, len(own), runs)
 			}
 			all = append(all, own...)
 		}
-		if slices.Sort(all); !slices.Equal(all, shard{}.selectRuns(int(runs), int(seeds))) {
+		if slices.Sort(all); !slices.Equal(all, Shard{}.SelectRuns(int(runs), int(seeds))) {
 			t.Errorf("%d shards of %d runs have %v", s.count, runs, all)
 		}
 	})
@@ -34,7 +34,7 @@ func FuzzShardsPartitionTheRuns(f *testing.F) {
 
 func TestShardsMixTheConfigs(t *testing.T) {
 	// With two configs, the even runs are those of the first.
-	if got := (shard{0, 2}).selectRuns(8, 4); !slices.Equal(got, []int{0, 1, 4, 5}) {
+	if got := (Shard{0, 2}).SelectRuns(8, 4); !slices.Equal(got, []int{0, 1, 4, 5}) {
 		t.Errorf("the first of two shards has the runs %v", got)
 	}
 }

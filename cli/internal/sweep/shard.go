@@ -1,4 +1,4 @@
-package cli
+package sweep
 
 import (
 	"cmp"
@@ -9,29 +9,29 @@ import (
 	"weir/cli/console"
 )
 
-// shard is one of several processes that divide the runs of a sweep. A plain sweep has the zero value.
-type shard struct{ index, count int }
+// Shard is one of several processes that divide the runs of a sweep. A plain sweep has the zero value.
+type Shard struct{ index, count int }
 
-// parseShard parses the value of --shard, which may be empty.
-func parseShard(text string) (shard, error) {
+// ParseShard parses the value of --shard, which may be empty.
+func ParseShard(text string) (Shard, error) {
 	if text == "" {
-		return shard{}, nil
+		return Shard{}, nil
 	}
 	first, second, _ := strings.Cut(text, "/")
 	index, indexErr := strconv.Atoi(first)
 	count, countErr := strconv.Atoi(second)
 	if indexErr != nil || countErr != nil || count < 1 {
-		return shard{}, console.Usagef("--shard %s: must be a shard's number and the number of shards, such as 0/4", text)
+		return Shard{}, console.Usagef("--shard %s: must be a shard's number and the number of shards, such as 0/4", text)
 	}
 	if index < 0 || index >= count {
-		return shard{}, console.Usagef("--shard %s: shards are numbered from 0/%d to %d/%d", text, count, count-1, count)
+		return Shard{}, console.Usagef("--shard %s: shards are numbered from 0/%d to %d/%d", text, count, count-1, count)
 	}
-	return shard{index, count}, nil
+	return Shard{index, count}, nil
 }
 
-// selectRuns returns the indices of the shard's runs, among runs that are ordered by seed. The seeds
+// SelectRuns returns the indices of the shard's runs, among runs that are ordered by seed. The seeds
 // of one config are dealt to consecutive shards, so that no shard gets all runs of a costly config.
-func (s shard) selectRuns(runs, seeds int) (own []int) {
+func (s Shard) SelectRuns(runs, seeds int) (own []int) {
 	order := make([]int, runs)
 	for i := range order {
 		order[i] = i

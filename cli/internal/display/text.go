@@ -1,0 +1,37 @@
+package display
+
+import (
+	"regexp"
+	"strings"
+	"unicode"
+)
+
+// FormatCommand returns the command line that runs a config with the given overrides.
+func FormatCommand(command, path string, sets []string) string {
+	text := "weir " + command + " " + ShellQuote(path)
+	for _, set := range sets {
+		text += " --set " + ShellQuote(set)
+	}
+	return text
+}
+
+var shellSafePattern = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// ShellQuote quotes a word for a POSIX shell, if it needs quoting.
+func ShellQuote(word string) string {
+	if shellSafePattern.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
+
+// ReplaceUnprintable replaces unprintable characters, so that text from the network cannot move the
+// cursor.
+func ReplaceUnprintable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsGraphic(r) { // unlike IsPrint, this admits the no-break space before a unit
+			return '?'
+		}
+		return r
+	}, text)
+}

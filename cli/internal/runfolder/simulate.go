@@ -1,0 +1,139 @@
+package runfolder
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/flower"
+	"weir/cli/local"
+	"weir/internal/supervise"
+	"weir/record"
+	"weir/report"
+	"weir/simulate"
+	"weir/trainer"
+)
+
+// Simulate runs the simulation and completes its folder. It returns the record even with a
+// *simulate.DivergedError or context.Canceled; with any other error the record is nil.
+func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loaded, simulate.Result, error) {
+	defer j.folderLock.Close() //nolint:errcheck // the lock is also released when the process exits
+	ctx, end := j.folderLock.WithStopRequest(ctx)
+	defer end()
+	opt.Machine.Logs, opt.Machine.Warn = filepath.Join(j.Dir, "trainers"), opt.Warn
+	opt.Rows, opt.Sync, opt.Keep = j.Record, j.Record.Sync, j.Record.Keep
+	opt.Checkpoint, opt.Resume = j.checkpointPath(), j.resumed
+	var loaded *record.Loaded
+	var finish error
+	app := flower.Run{IsResumed: j.resumed, IsSimulated: true, Print: opt.Machine.Print}
+	if opt.Warn != nil && !j.InSweep {
+		app.Notify = func(line string) { opt.Warn(errors.New(line)) }
+	}
+	if j.FlowerServer, finish = flower.OpenServer(j.Config, app); finish != nil {
+		return nil, simulate.Result{}, j.discardUnstartedRun(finish)
+	}
+	if opt.Machine.Env = j.FlowerServer.Environment(); j.InSweep { // a sweep skips the code after training
+		defer j.FlowerServer.Close()
+	}
+	opt.Export = filepath.Join(j.Dir, record.ExportFolder)
+	opt.Ended = func(result simulate.Result, _ error) {
+		states := writeClientStates(j.Dir, result.States) // must precede the summary, which marks the folder as complete
+		loaded, finish = report.Finish(j.Record, result.Summary, result.Model)
+		finish = cmp.Or(finish, states)
+	}
+	result, err := simulate.Run(ctx, j.Config, opt)
+	if result.Summary.Kind == "" { // the run did not start or resume
+		return nil, result, j.discardUnstartedRun(err)
+	}
+	var diverged *simulate.DivergedError
+	interrupted := errors.Is(err, context.Canceled)
+	finish = cmp.Or(finish, record.CopyModelCompanions(j.Dir))
+	if errors.Is(err, trainer.ErrTrainingLost) { // the run cannot be resumed: its clients have finished
+		return nil, result, errors.New(err.Error() + "\n  its record is in " + j.Dir) // unwrapped, for exit status 1
+	}
+	if failed := err != nil && !interrupted && !errors.As(err, &diverged); failed || finish != nil {
+		if !failed {
+			err = finish
+		}
+		return nil, result, fmt.Errorf("%w\n  its record so far is in %s%s; %s", err, j.Dir, diskFullHint(err), j.ResumeHint(result.Saved))
+	}
+	// Delete a checkpoint that cannot be resumed, or that is too costly to keep.
+	if diverged != nil || !interrupted && (j.InSweep || fileSize(j.checkpointPath()) > local.MaxKeptCheckpointBytes) {
+		if err := os.Remove(j.checkpointPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return nil, result, err
+		}
+		trainer.RemoveKeptFiles(opt.Machine.Logs)
+	}
+	return loaded, result, err
+}
+
+// writeClientStates writes the client states that belong to the final model.
+func writeClientStates(dir string, states [][]byte) error {
+	for i, state := range states {
+		if state != nil {
+			if err := record.WriteState(dir, uint32(i), state); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// CheckpointFile is the name of a simulation's checkpoint in its folder.
+const CheckpointFile = "checkpoint.bin"
+
+// fileSize returns the size of a file in bytes, or 0 if it does not exist.
+func fileSize(path string) int64 {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
+// checkpointPath returns the path of the simulation's checkpoint.
+func (j *Run) checkpointPath() string { return filepath.Join(j.Dir, CheckpointFile) }
+
+// ResumeHint returns a hint on how to continue an unfinished simulation.
+func (j *Run) ResumeHint(saved bool) string {
+	if saved {
+		return "go on with: weir sim --resume " + display.ShellQuote(j.Dir) + j.DataFlag
+	}
+	return "it has no checkpoint: restart it with: " + display.FormatCommand("sim", filepath.Join(j.Dir, "config.yaml"), nil) + j.DataFlag
+}
+
+// diskFullHint returns a hint if err is caused by a full disk or quota, or else "".
+func diskFullHint(err error) string {
+	if supervise.IsDiskFull(err) {
+		return ": make room there"
+	}
+	return ""
+}
+
+// discardUnstartedRun closes the record of a run that did not start, and removes its files. A run
+// that could not be resumed is left unchanged.
+func (j *Run) discardUnstartedRun(err error) error {
+	if !j.resumed {
+		os.Remove(filepath.Join(j.Dir, DigestsFile)) //nolint:errcheck // the file may not exist
+		return errors.Join(err, j.Record.Abandon(), j.folderLock.Remove())
+	}
+	by, _ := record.StoppedBy(j.Dir) // already read without error by checkResumable
+	s, _, _ := record.ReadSummary(j.Dir)
+	switch nothing := errors.Is(err, simulate.ErrNothingToResume); {
+	case nothing && by != "":
+		err = console.Usagef("--resume %s: the run has no checkpoint (sweeps, very large runs and older releases keep none): begin again with: %s",
+			j.Dir, j.RerunCommand+j.DataFlag)
+	case nothing && s.StoppedBy == "error":
+		err = console.Usagef("--resume %s: the run failed before its first checkpoint: correct the error in its summary.json, and begin again with: %s",
+			j.Dir, j.RerunCommand+j.DataFlag)
+	case nothing:
+		err = console.Usagef("--resume %s: the run was killed before its first checkpoint (checkpoint.every: %v): begin again with: weir sim %s",
+			j.Dir, j.Config.Checkpoint.Every.Time, filepath.Join(j.Dir, "config.yaml"))
+	}
+	return errors.Join(err, j.Record.Close())
+}

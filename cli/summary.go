@@ -1,0 +1,192 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"weir/aggregate"
+	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/flower"
+	"weir/cli/internal/runfolder"
+	"weir/config"
+	"weir/internal/words"
+	"weir/problem/waterfill"
+	"weir/record"
+	"weir/report"
+)
+
+// suggestFlowerNextCommand returns the overrides that are worth trying after a Flower app has run
+// as in Flower, or else "".
+func suggestFlowerNextCommand(j *runfolder.Run) string {
+	if _, asInFlower := j.Config.Aggregate.Weights.(aggregate.Samples); !asInFlower || !flower.IsApp(j.Config) {
+		return ""
+	}
+	asynchronous := "aggregate.memory=mean"
+	if j.Config.Combines() {
+		asynchronous = "aggregate.kind=fedbuff"
+	}
+	return fmt.Sprintf("%s --set %s    # asynchronous: no round waits for its slowest client\n"+
+		"      %[1]s --set compress.kind=topk    # compressed updates", j.RerunCommand, asynchronous)
+}
+
+// printWarnings prints the warnings of a config or a cluster file: valid but doubtful settings.
+func printWarnings(term console.Terminal, cfg interface{ Warnings() []error }) {
+	for _, w := range cfg.Warnings() {
+		fmt.Fprintf(term.Err, "weir: warning: %v\n", w)
+	}
+}
+
+// printSummary prints the results of the run and suggests the next command.
+func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, quiet, asJSON bool) error {
+	s := l.Summary
+	for _, w := range s.Warnings {
+		fmt.Fprintf(term.Err, "weir: warning: %s\n", w)
+	}
+	if asJSON {
+		text, err := os.ReadFile(filepath.Join(j.Dir, "summary.json"))
+		if err != nil {
+			return err
+		}
+		_, err = term.Out.Write(text)
+		return err
+	}
+	if quiet {
+		_, err := fmt.Fprintln(term.Out, j.Dir)
+		return err
+	}
+	out := term.Out
+	span := console.FormatSeconds(s.WallSeconds)
+	if s.Kind == "sim" {
+		span = fmt.Sprintf("%s of virtual time (%s here)", console.FormatSeconds(s.VirtualSeconds), span)
+	}
+	fmt.Fprintf(out, "%s: %s in %s, %s\n", s.Name, words.Count(int(s.Versions), "version"), span, s.DescribeStop())
+	if err := printSites(out, &s); err != nil {
+		return err
+	}
+	for _, name := range s.Headlines() {
+		m := s.Metrics[name]
+		if math.IsNaN(m.Best) && len(s.Sites) > 0 {
+			fmt.Fprintf(out, "  %-19s final %s; no evaluation covers all sites, so none is the best\n", name, console.FormatNumber(m.Final))
+			continue
+		}
+		if s.Proof() != "" {
+			fmt.Fprintf(out, "  %-19s %s at the end, best %s at version %d\n",
+				name, console.FormatNumber(m.Final), console.FormatNumber(m.Best), m.AtBestVersion)
+			continue
+		}
+		fmt.Fprintf(out, "  %-19s best %s at version %d, final %s, mean of the last %s %s\n",
+			name, console.FormatNumber(m.Best), m.AtBestVersion, console.FormatNumber(m.Final),
+			formatLast10Count(m), console.FormatNumber(m.Last10Mean))
+	}
+	if line := formatClassMetrics(&s); line != "" {
+		fmt.Fprintf(out, "  %-19s %s\n", "final model", line)
+	}
+	for _, name := range s.Measures {
+		if m := s.Metrics[name]; m.Neutral {
+			fmt.Fprintf(out, "  %-19s final %s\n", name, console.FormatNumber(m.Final))
+		}
+	}
+	for _, name := range s.Headlines() {
+		if c, each := s.ByClient[name]; each && (c.Deviation > 0 || !flower.IsApp(j.Config)) { // an app's central metrics count as client 0's
+			fmt.Fprintf(out, "  %-19s worst %s, median %s, best %s, deviation %s\n", "by client",
+				console.FormatNumber(c.Worst), console.FormatNumber(c.Median),
+				console.FormatNumber(c.Best), console.FormatNumber(c.Deviation))
+			break
+		}
+	}
+	if b := s.BestModel; b != nil {
+		fmt.Fprintf(out, "  %-19s %s, of version %d\n", "best model", filepath.Join(j.Dir, b.File), b.Version)
+	}
+	if _, training := s.Metrics["train_accuracy"]; training || s.Metrics["train_r2"].Evaluations > 0 && len(s.Measures) == 0 {
+		fmt.Fprintln(out, "  measured on the training data, since the set has no test part; evaluate.split: validation holds a sixth of it out")
+	}
+	if s.Privacy != nil {
+		fmt.Fprintf(out, "  %-19s %s\n", "privacy", display.ReplaceUnprintable(s.Privacy.Guarantee()))
+		fmt.Fprintf(out, "  %-19s %s\n", "", display.ReplaceUnprintable(s.Privacy.Verdict()))
+	}
+	if s.Privacy.HidesUpdates() {
+		fmt.Fprintf(out, "  %-19s %s down; the sizes of updates are withheld\n", "bytes", words.Bytes(s.Bytes.Down))
+	} else {
+		fmt.Fprintf(out, "  %-19s %s up, %s down\n", "bytes", words.Bytes(s.Bytes.Up), words.Bytes(s.Bytes.Down))
+	}
+	fmt.Fprintf(out, "  %-19s mean %s, at most %d versions\n", "staleness", console.FormatNumber(s.Staleness.Mean), s.Staleness.Max)
+	if s.Clipping != nil {
+		fmt.Fprintf(out, "  %-19s %s\n", "clipped", report.DescribeClipping(s.Clipping))
+	}
+	if s.WindowSeconds > 0 {
+		fmt.Fprintf(out, "  %-19s %s between commits\n", "window", console.FormatSeconds(s.WindowSeconds))
+	}
+	if c, err := report.Compare([]*record.Loaded{l}, nil); err == nil && c.Runs[0].DescribeBottleneck() != "" {
+		fmt.Fprintf(out, "  %-19s %s\n", "waited", c.Runs[0].DescribeBottleneck())
+	}
+	shows := "loss and accuracy against time and bytes, staleness, who took part, and who computed when"
+	if _, isGame := j.Config.Problem.Config.(waterfill.Config); isGame {
+		shows = "the residual beside the certified rate, water levels, who disturbs whom, and who computed when"
+	}
+	if j.Config.Privacy.Enabled() {
+		shows = "the privacy guarantee, staleness, who took part, and who computed when"
+	}
+	_, isBlock := j.Config.Aggregate.Weights.(aggregate.Block)
+	if !isBlock && !math.IsNaN(s.Bias.TotalVariation) { // block weights average nothing, and NaN means unknown
+		fmt.Fprintf(out, "  %-19s %s (0: clients are weighted by their data; 1: not at all)\n", "bias", console.FormatNumber(s.Bias.TotalVariation))
+	}
+	fmt.Fprintf(out, "%s shows %s\n", filepath.Join(j.Dir, "report.html"), shows)
+	fact, next := report.DescribeNonConvergence(l)
+	if fact != "" {
+		fmt.Fprintf(out, "%s %s\n", s.Name, fact)
+	}
+	// A diverged or interrupted run prints its own next step. A run of sites cannot be repeated here.
+	if s.StoppedBy != "diverged" && s.StoppedBy != "interrupt" && len(s.Sites) == 0 {
+		fmt.Fprintln(out, "next: "+cmp.Or(next, suggestFlowerNextCommand(j), suggestNextCommand(j)))
+	}
+	return nil
+}
+
+// formatLast10Count returns how many evaluations a metric's Last10Mean averages.
+func formatLast10Count(m record.Metric) string {
+	if m.Evaluations >= 10 {
+		return "ten"
+	}
+	return strconv.Itoa(m.Evaluations)
+}
+
+// suggestNextCommand suggests a comparison with an earlier run that solved the same problem in
+// another way, or else a second run to compare this run with.
+func suggestNextCommand(j *runfolder.Run) string {
+	siblings := runfolder.ListEarlierRuns(j.Dir, j.Config.Name)
+	for _, dir := range slices.Backward(siblings) {
+		if areRunsComparable(dir, j.Dir) {
+			return "weir report " + display.ShellQuote(dir) + " " + display.ShellQuote(j.Dir)
+		}
+	}
+	own, other := aggregate.Policies.NameOf(j.Config.Aggregate.Policy), "adaptive"
+	switch {
+	case own != "fedavg":
+		other = "fedavg"
+	case !j.Config.Accepts("aggregate.kind=adaptive"):
+		other = "fedfix"
+	}
+	if !j.Config.Accepts("aggregate.kind=" + other) { // another setting requires the current policy
+		return fmt.Sprint(j.RerunCommand, " --set seed=", j.Config.Seed+1, j.DataFlag)
+	}
+	const flag = " --set aggregate.kind="
+	return strings.Replace(j.RerunCommand, flag+own, "", 1) + flag + other + j.DataFlag
+}
+
+// areRunsComparable reports whether two runs have the same problem and stop conditions but
+// different configs, and are both simulated or both on a cluster.
+func areRunsComparable(a, b string) bool {
+	first, err := config.Load(filepath.Join(a, record.ConfigFile), nil)
+	second, err2 := config.Load(filepath.Join(b, record.ConfigFile), nil)
+	return errors.Join(err, err2) == nil && record.OnCluster(a) == record.OnCluster(b) && first.Stop == second.Stop &&
+		reflect.DeepEqual(first.Problem, second.Problem) && string(first.YAML()) != string(second.YAML())
+}
