@@ -6,7 +6,7 @@ import copy
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
 import torch
@@ -17,8 +17,6 @@ from weir._script.user_code import is_user_module
 # Anything larger is data, which would take longer to record than to evaluate.
 _MAX_SEARCHED_ITEMS = 256
 _MAX_TENSOR_NUMBERS = 1 << 20
-
-_TORCH_ATTRIBUTES = frozenset(vars(torch.nn.Module()))  # weir itself restores tensors and modes
 
 
 @contextmanager
@@ -64,10 +62,16 @@ def _record_item(item: Any, restorers: list[Callable[[], Any]]) -> list[Any]:
     is_module = isinstance(item, torch.nn.Module)
     if not (is_module or _is_restorable(item)):
         return []
-    skipped = _TORCH_ATTRIBUTES if is_module else frozenset()
+    skipped = _list_torch_attributes() if is_module else frozenset()
     attributes = {name: value for name, value in vars(item).items() if name not in skipped}
     restorers.append(partial(_restore_entries, vars(item), attributes, skipped))
     return [*attributes.values(), *(item.children() if is_module else ())]
+
+
+@cache
+def _list_torch_attributes() -> frozenset[str]:
+    """Returns the attributes of every module: its tensors and its mode, which weir restores."""
+    return frozenset(vars(torch.nn.Module()))
 
 
 def _is_restorable(item: Any) -> bool:

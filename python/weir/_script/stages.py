@@ -32,6 +32,7 @@ _CALLBACK_MODULES = ("weir.hf", "weir.lightning")
 _COMPREHENSIONS = ("<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>")
 _REPEATERS = (ast.For, ast.While, ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp)
 _MAX_CALL_DEPTH = 6
+_MAX_FOLLOWED_CALLS = 500
 _MAX_HOLDER_DEPTH = 4  # a list, its trainers, their handlers, and their lists of callbacks
 _MAX_HOLDER_ITEMS = 256
 
@@ -138,7 +139,8 @@ class _Tracer:
     def __init__(self) -> None:
         self.has_found_training = False
         self.finished_calls: set[ast.AST] = set()
-        self._entered_lines: list[int] = []  # of the functions whose calls are being followed
+        self._entered: list[ast.FunctionDef] = []  # the functions whose calls are being followed
+        self._followed_calls = 0
 
     def evaluate(self, node: ast.AST, scope: Scope) -> Any:
         if isinstance(node, ast.Name):
@@ -182,6 +184,10 @@ class _Tracer:
                 return _UNKNOWN
         else:
             callee = self.evaluate(call.func, scope)
+        if isinstance(callee, partial | MethodType | FunctionType):
+            self._followed_calls += 1
+        if self._followed_calls > _MAX_FOLLOWED_CALLS:
+            return _merge([callee, arguments])
         if isinstance(callee, partial) and callee.func == self._enter:
             return callee(positional, named)
         if isinstance(callee, MethodType):
@@ -194,16 +200,16 @@ class _Tracer:
         self, function: ast.FunctionDef, outer: Scope, positional: list[Any], named: dict[str, Any]
     ) -> Any:
         """Returns what a function of the script returns."""
-        if function.lineno in self._entered_lines or len(self._entered_lines) > _MAX_CALL_DEPTH:
+        if function in self._entered or len(self._entered) > _MAX_CALL_DEPTH:
             return _UNKNOWN
         names = [a.arg for a in (*function.args.posonlyargs, *function.args.args)]
         own = dict.fromkeys(names, _UNKNOWN) | dict(zip(names, positional, strict=False)) | named
         if function.args.kwarg:
             own[function.args.kwarg.arg] = _merge(list(named.values()))
         scope = ChainMap(own, outer)
-        self._entered_lines.append(function.lineno)
+        self._entered.append(function)
         values = [self.evaluate(statement, scope) for statement in function.body]
-        self._entered_lines.pop()
+        self._entered.pop()
         return _merge(
             [
                 value
