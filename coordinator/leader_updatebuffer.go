@@ -76,15 +76,6 @@ type updateBuffer interface {
 	close()
 }
 
-// newUpdateBuffer returns the buffer for an update with the given number of frames.
-func (p *spiller) newUpdateBuffer(frames int) (updateBuffer, error) {
-	if frames == 1 || !p.isEnabled.Load() {
-		return &memoryBuffer{make([][]byte, 0, frames)}, nil
-	}
-	s, err := newSpool(p.cfg.Dir)
-	return fileBuffer{s, p.fail}, err
-}
-
 // memoryBuffer is the updateBuffer of a node that does not spill.
 type memoryBuffer struct{ frames [][]byte }
 

@@ -48,6 +48,15 @@ func (p *spiller) fail(err error) {
 		p.cfg.Node, err, p.cfg.Dir))
 }
 
+// newUpdateBuffer returns the buffer for an update with the given number of frames.
+func (p *spiller) newUpdateBuffer(frames int) (updateBuffer, error) {
+	if frames == 1 || !p.isEnabled.Load() {
+		return &memoryBuffer{make([][]byte, 0, frames)}, nil
+	}
+	s, err := newSpool(p.cfg.Dir)
+	return fileBuffer{s, p.fail}, err
+}
+
 // spool is a sequence of frames in a temporary file.
 type spool struct {
 	file      *os.File
