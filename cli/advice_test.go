@@ -205,7 +205,7 @@ var advisedSet = regexp.MustCompile(`\b[a-z]+(?:\.[a-z_]+)+=[\w.]+`)
 func TestAdviceHelps(t *testing.T) {
 	t.Parallel()
 	for i, h := range hints {
-		if !suite.ShouldRun(t, i%5 == 0) {
+		if !suite.ShouldRun(t, i == 0) {
 			continue
 		}
 		t.Run(h.says, func(t *testing.T) {
@@ -255,7 +255,8 @@ func followNext(t *testing.T, printed string) {
 }
 
 // The advice for any config is a setting that it takes, and does not have.
-func TestAdviceIsAccepted(t *testing.T) {
+func TestAdviceIsAccepted_Long(t *testing.T) {
+	suite.Long(t)
 	choices := [][]string{
 		{"problem.kind=learn", "problem={kind: none, dim: 100}", "problem={kind: waterfill, file: ../configs/waterfill-game.json}"},
 		{

@@ -59,7 +59,8 @@ stop: {versions: 100000000}
 // grows without bound, and it speaks for nobody but its own clients. The full form makes each
 // attack by itself for longer, and prints how the others fare, against the time before and after
 // it.
-func TestAttacks(t *testing.T) {
+func TestAttacks_Long(t *testing.T) {
+	suite.Long(t)
 	s := besiege(t, besieged, 6)
 	if suite.IsFull() {
 		aside(t)
@@ -84,7 +85,8 @@ func TestAttacks(t *testing.T) {
 // A worker that begins updates and never ends them gets no more of a node's memory than its share,
 // and leaves the others theirs. In the full form it takes all of its share, which slow machines may
 // need minutes for.
-func TestWithheldUpdates(t *testing.T) {
+func TestWithheldUpdates_Long(t *testing.T) {
+	suite.Long(t)
 	s := besiege(t, withheld, 204)
 	if !suite.IsFull() {
 		s.suffer("withheld updates", time.Second, (*mallory).withhold)

@@ -25,7 +25,8 @@ func init() {
 
 // An asynchronous run wants more versions than its clients have rounds for. A site's budget of epsilon
 // 2 pays for one such run. The full form has a budget of 8 pay for 15 runs of 30 rounds instead.
-func TestASiteSpendsItsPrivacyBudget(t *testing.T) {
+func TestASiteSpendsItsPrivacyBudget_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	epsilon, runs, rounds := 2, 1, 3
 	if suite.IsFull() {
@@ -84,7 +85,8 @@ stop: {versions: 100}`)
 	}
 }
 
-func TestAClusterEndsWhenTooFewClientsHaveBudget(t *testing.T) {
+func TestAClusterEndsWhenTooFewClientsHaveBudget_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t)
 	write(t, filepath.Join(m.dir, "run.yaml"), `

@@ -12,11 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/suite"
 	"weir/record"
 )
 
 // A cluster with clients.durations resumes after an interruption, and after kill -9.
-func TestUpResumesWithFixedDurations(t *testing.T) {
+func TestUpResumesWithFixedDurations_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	for _, how := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		t.Run(how.String(), func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/suite"
 	"weir/internal/faketrainer"
 	"weir/record"
 )
@@ -49,7 +50,8 @@ stop: {versions: 0}`, sites))
 	return sites
 }
 
-func TestScriptsEndWithTheFinalModel(t *testing.T) {
+func TestScriptsEndWithTheFinalModel_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	for _, c := range []struct{ command, sets, stoppedBy string }{
 		{"sim", "seed=1", "finished"},
@@ -93,7 +95,8 @@ func TestScriptsEndWithTheFinalModel(t *testing.T) {
 	}
 }
 
-func TestScriptsOfAServiceOutliveTheirRun(t *testing.T) {
+func TestScriptsOfAServiceOutliveTheirRun_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t).found(1)
 	m.join("data: shared", "a")

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/suite"
 	"weir/record"
 )
 
@@ -190,7 +191,8 @@ func TestASimulationOnAFullDisk(t *testing.T) {
 }
 
 // A cluster whose disk is full says so at the terminal, waits, and goes on when there is room.
-func TestAClusterOnAFullDisk(t *testing.T) {
+func TestAClusterOnAFullDisk_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	disk := small(t, "32m")
 	dir := t.TempDir()

@@ -16,7 +16,8 @@ import (
 // to what it was some seconds ago, or has a damaged log. Then the node that was away comes back,
 // and the leader dies, before, meanwhile or later. Nothing may be lost that a worker was told is
 // committed. The full form has twenty trials of each kind.
-func TestLostFolders(t *testing.T) {
+func TestLostFolders_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	trials := suite.Repeats(1, 20)
 	for k, kind := range []string{"wiped", "put back", "damaged"} {

@@ -34,7 +34,15 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, programs)
 }
 
-// TestScripts drives the real binary; each file of testdata is one story.
+// quickScripts start no cluster, and few simulations.
+var quickScripts = []string{"apply", "completion", "config", "damaged", "diverge", "keys-of-config", "run", "usage"}
+
+func TestScripts_Long(t *testing.T) {
+	suite.Long(t)
+	TestScripts(t)
+}
+
+// TestScripts drives the real binary; each file of testdata is one scenario.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	configs, err := filepath.Abs("../configs")
@@ -45,8 +53,15 @@ func TestScripts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	files, err := filepath.Glob("testdata/*.txtar")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files = slices.DeleteFunc(files, func(file string) bool {
+		return !suite.ShouldRun(t, slices.Contains(quickScripts, strings.TrimSuffix(filepath.Base(file), ".txtar")))
+	})
 	testscript.Run(t, testscript.Params{
-		Dir:                 "testdata",
+		Files:               files,
 		RequireUniqueNames:  true,
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {

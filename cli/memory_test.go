@@ -18,7 +18,8 @@ import (
 var moreParameters = flag.Int("parameters", 0, "also measure the memory for this model size; 124000000 takes minutes and 15 GB")
 
 // A node and a worker take no more memory than docs/benchmarks.md#memory says, from their start on.
-func TestMemoryOfProcesses(t *testing.T) {
+func TestMemoryOfProcesses_Long(t *testing.T) {
+	suite.Long(t)
 	if raced {
 		t.Skip("with the race detector: measures memory")
 	}

@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/cli/local"
 )
 
 // Every node gets other addresses while all are down: the run goes on, with the new cluster file.
-func TestNodesMove(t *testing.T) {
+func TestNodesMove_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newMachines(t)
 	all := []string{"node-1", "node-2", "node-3", "worker-1", "worker-2"}
@@ -53,7 +55,8 @@ func TestNodesMove(t *testing.T) {
 
 // A node's raft address is that of another run's node of the same names: both sides say so, and
 // neither run takes anything from the other.
-func TestAddressOfAnotherRun(t *testing.T) {
+func TestAddressOfAnotherRun_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	ours, theirs := newMachines(t), newMachines(t)
 	for _, m := range []*machines{ours, theirs} {
@@ -91,7 +94,8 @@ func TestAddressOfAnotherRun(t *testing.T) {
 
 // A majority of the nodes' folders is gone for good: the others stand still, and nodes rescue has
 // the run go on from one.
-func TestRescue(t *testing.T) {
+func TestRescue_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newMachines(t)
 	m.start("node-1", "node-2", "node-3", "worker-1", "worker-2")

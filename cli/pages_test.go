@@ -268,7 +268,7 @@ mount -t tmpfs none /run/netns
 )
 
 // quickPages are the pages whose commands take seconds.
-var quickPages = []string{"docs/data.md", "docs/runs.md", "docs/waterfilling.md"}
+var quickPages = []string{"docs/data.md"}
 
 // pythonPages are the pages in docs that need PyTorch. The step python of .ci/run selects them by name.
 var pythonPages = []string{"docs/train-pytorch.md", "docs/fine-tune-hugging-face.md", "docs/consortium.md", "docs/flower.md"}

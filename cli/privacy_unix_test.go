@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/suite"
 	"weir/coordinator/web"
 	"weir/internal/faketrainer"
 	"weir/record"
@@ -72,7 +73,8 @@ func leak() {
 // Sites that disclose all logs run a trainer that gives its data away. In a private run nothing of it
 // reaches the submitter, or even the server's disk. The run without privacy shows that the search
 // finds every canary.
-func TestCanariesStayAtTheSites(t *testing.T) {
+func TestCanariesStayAtTheSites_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t).found(1)
 	m.join("{from: [ADA], programs: any, logs: all}", "a", "b")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/suite"
 	"weir/cli/internal/remote"
 	"weir/internal/faketrainer"
 )
@@ -47,7 +48,8 @@ clients: {minimum: 1}
 stop: {versions: 100}`
 
 // A round's batches have 40 of a site's 200 items, which leaves.samples must not be compared with.
-func TestAPrivateRunDoesNotWaitForARevokedSite(t *testing.T) {
+func TestAPrivateRunDoesNotWaitForARevokedSite_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t).found(1)
 	m.join("{from: [ADA], programs: any, leaves: {samples: 50}}", "a", "b")
@@ -59,7 +61,8 @@ func TestAPrivateRunDoesNotWaitForARevokedSite(t *testing.T) {
 	m.shows(run, "versions, stopped by budget")
 }
 
-func TestThePrivateRunsOwnerLearnsWeirsOwnReasons(t *testing.T) {
+func TestThePrivateRunsOwnerLearnsWeirsOwnReasons_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t).found(1)
 	m.join("{from: [ADA], programs: any, leaves: {samples: 201}}", "a")
@@ -87,7 +90,8 @@ func countFiles(folder fs.FS, name string) (n int) {
 }
 
 // Every patient has twelve visits, and so enough rows for a category.
-func TestASitesLimitsOnItsTableReachItsWorker(t *testing.T) {
+func TestASitesLimitsOnItsTableReachItsWorker_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t).found(1)
 	m.join("{from: [ADA], logs: all, leaves: {person: patient, columns: [surname, ward, label]}}", "a")

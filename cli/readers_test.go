@@ -127,7 +127,8 @@ func weigh() {
 
 // Every file that people write is read with the same care: a fault names the line, the key, the
 // nearest key and a valid value.
-func TestReadersNameWhatIsWrong(t *testing.T) {
+func TestReadersNameWhatIsWrong_Long(t *testing.T) {
+	suite.Long(t)
 	binary, dir := weir(t)
 	for _, r := range readers {
 		t.Run(r.name, func(t *testing.T) {

@@ -8,12 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/service/member"
 )
 
 // The servers run as in scripts/kubernetes/service. The first one loses its folder, and neither of
 // its two possible commands creates a second service.
-func TestFirstServerRejoinsAfterLosingItsFolder(t *testing.T) {
+func TestFirstServerRejoinsAfterLosingItsFolder_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t)
 	hosts := map[string]string{"srv1": m.subnet + "1:8443", "srv2": m.subnet + "2:8443", "srv3": m.subnet + "3:8443"}

@@ -32,7 +32,8 @@ const anyOfAda = "{from: [ADA], programs: any, data: shared, runs: 2}"
 
 // Whatever is killed, in whatever state of its run, no run is stuck or lost, and no process stays.
 // WEIR_REPEAT sets another number of kills, and WEIR_SEED another order.
-func TestAServiceOutlivesKills(t *testing.T) {
+func TestALocalQueueOutlivesKills_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t)
 	m.start("ada", "serve", "--runs", "2")
@@ -113,7 +114,8 @@ func (m *team) kills(name string, flags [][]string) {
 // While leaders are killed, people submit runs and list them. Every answer fits one order of
 // events, so no acknowledged run is lost. WEIR_REPEAT sets the number of kills. Then a server
 // loses all but its key, and gets list and bundles back.
-func TestTheListSurvivesItsLeaders(t *testing.T) {
+func TestTheListSurvivesItsLeaders_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t).found(3)
 	m.join("data: shared", "a") // which reviews for ever

@@ -33,7 +33,8 @@ func wantMatch(t *testing.T, text string, patterns ...string) {
 
 // A run is reviewed, fetched while it trains, stopped, resumed without a new review, fetched by a
 // site, compared and deleted. The site's audit log outlives all that.
-func TestTheLifeOfASubmittedRun(t *testing.T) {
+func TestTheLifeOfASubmittedRun_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t).found(1)
 	m.login("ben")
@@ -122,7 +123,8 @@ func TestTheLifeOfASubmittedRun(t *testing.T) {
 
 // A browser sees the operator's certificate on the port on which members pin the server's key. A
 // sweep queues its grid, and finished runs are deleted after the retention period.
-func TestOptionsOfAServer(t *testing.T) {
+func TestOptionsOfAServer_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t)
 	authority := httptest.NewTLSServer(nil) // only for its certificate, which is valid for example.com

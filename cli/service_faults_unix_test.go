@@ -171,7 +171,8 @@ var onlyFault = flag.Int("fault", -1, "repeat only the service's fault with this
 
 // Whatever goes wrong, in whatever state, a run ends, and if it has made a version then weir fetch
 // brings its newest model. WEIR_REPEAT sets the number of faults, and WEIR_SEED draws others.
-func TestEveryEndLeavesAModel(t *testing.T) {
+func TestEveryEndLeavesAModel_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	count := suite.Repeats(3, 30)
 	teams := min(count, 10) // the trials mostly wait, so several teams work at once

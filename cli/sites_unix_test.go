@@ -19,6 +19,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"go.uber.org/zap"
 
+	"weir/internal/suite"
 	"weir/config"
 	"weir/internal/faketrainer"
 	"weir/keys"
@@ -28,7 +29,8 @@ import (
 )
 
 // A key opens what its role needs, in its own runs, and nothing else.
-func TestStrangersOfAService(t *testing.T) {
+func TestStrangersOfAService_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t).found(1)
 	m.login("ben")
@@ -152,7 +154,8 @@ func init() {
 
 // A site runs what it has allowed, as it was signed, on the files that it shows, and sends what may
 // leave.
-func TestASiteDecides(t *testing.T) {
+func TestASiteDecides_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t).found(1)
 	m.join("data: shared", "a")

@@ -20,6 +20,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"weir/internal/suite"
 	"weir/config"
 	"weir/keys"
 	"weir/transport"
@@ -167,7 +168,8 @@ func said(conn *nats.Conn, did error) error {
 // Who is refused, where, and what they are told: by nodes that run, to those who have no keys,
 // another run's, too few rights, or keys that were revoked meanwhile. docs/security.md shows the
 // table; go test ./cli -run Strangers -update writes it.
-func TestStrangers(t *testing.T) {
+func TestStrangers_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	g := &gates{machines: newMachines(t)}
 	c := g.cluster

@@ -11,13 +11,15 @@ import (
 	"strings"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/config"
 	"weir/kind"
 )
 
 // A key that the chosen kind does not use is a fault with its line, whichever it is: the table of
 // uses is gone through.
-func TestEveryUnusedKeyIsAFault(t *testing.T) {
+func TestEveryUnusedKeyIsAFault_Long(t *testing.T) {
+	suite.Long(t)
 	weir, err := exec.LookPath("weir")
 	if err != nil {
 		t.Fatal(err) // testscript puts it there

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"weir/internal/suite"
 	"weir/aggregate"
 	"weir/compress"
 	"weir/fleet"
@@ -437,7 +438,8 @@ func TestYAMLLoadsBackToTheSameConfig(t *testing.T) {
 
 // So it is for every choice that brings defaults or keys of its own, with all numbers 0 that may
 // be.
-func TestYAMLOfEveryChoiceLoadsBack(t *testing.T) {
+func TestYAMLOfEveryChoiceLoadsBack_Long(t *testing.T) {
+	suite.Long(t)
 	tried := map[string]bool{}
 	for _, u := range Uses() {
 		for _, value := range u.For {

@@ -4,11 +4,14 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"weir/internal/suite"
 )
 
 // Only aggregate.kind chooses a policy. Any other value that is in force may be written down, alone
 // or with all others, and changes nothing.
-func TestAWrittenDefaultChangesNothing(t *testing.T) {
+func TestAWrittenDefaultChangesNothing_Long(t *testing.T) {
+	suite.Long(t)
 	for _, sets := range [][]string{
 		nil,
 		{"clients.count=8", "clients.concurrency=3"},

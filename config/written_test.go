@@ -98,7 +98,7 @@ func TestSetOnAWrittenConfig(t *testing.T) {
 			t.Errorf("%s: read again: %v\n%s", file, err, cmp.Diff(string(c.Written()), string(again.Written())))
 		}
 		for j, set := range sets {
-			if !suite.ShouldRun(t, (i+j)%7 == 0) {
+			if !suite.ShouldRun(t, (i+j)%23 == 0) {
 				continue
 			}
 			want, wrong := Load(file, []string{set})

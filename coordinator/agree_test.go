@@ -81,7 +81,7 @@ func TestSimulatorAndClusterAgree(t *testing.T) {
 		{"aggregate={kind: fedasync}", "clients.concurrency=6", "local.pipeline=1", "clients.durations=[1, 1, 0.5, 0.5, 2, 2]"},
 	} {
 		for _, crash := range []bool{true, false} {
-			if !suite.ShouldRun(t, crash && i%2 == 0) { // a crash does all that a quiet run does
+			if !suite.ShouldRun(t, crash && i%8 == 0) { // a crash does all that a quiet run does
 				continue
 			}
 			t.Run(fmt.Sprint(sets, " crash ", crash), func(t *testing.T) {
@@ -121,7 +121,10 @@ func requireAgreement(t *testing.T, cfg config.Config, nodes int, crash bool) {
 
 // Every kind and switch of the schema gives a cluster the simulator's model, unless weir warns
 // that it cannot.
-func TestEveryKindAgrees(t *testing.T) { requireAllCellsAgree(t, false) }
+func TestEveryKindAgrees_Long(t *testing.T) {
+	suite.Long(t)
+	requireAllCellsAgree(t, false)
+}
 
 func TestEveryPairOfKindsAgrees_Full(t *testing.T) {
 	suite.Full(t)

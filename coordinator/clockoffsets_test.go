@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"weir/internal/suite"
 	"weir/protocol"
 	"weir/record"
 	"weir/transport"
@@ -90,7 +91,8 @@ func (c clocked) Request(ctx context.Context, subject string, data []byte) ([]by
 
 // The record has what the clocks of all machines showed, whatever the clocks and the links are,
 // also when another node takes over or a clock is set. The log says that they are wrong.
-func TestClocksOfMachines(t *testing.T) {
+func TestClocksOfMachines_Long(t *testing.T) {
+	suite.Long(t)
 	var within, round []float64
 	for seed := range seeds(2) {
 		random := rand.New(rand.NewPCG(uint64(seed), 1))

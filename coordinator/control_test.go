@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weir/internal/suite"
 	"weir/coordinator/quorum"
 	"weir/protocol"
 	"weir/transport"
@@ -36,7 +37,8 @@ func (l *lab) sendControl(c protocol.Control) string {
 // A node joins while the run goes on, from a snapshot, and counts for the majority: with it one of
 // the first three can be removed and another die. An order ends the run, and all that are left have
 // the same record, from version 0.
-func TestMembership(t *testing.T) {
+func TestMembership_Long(t *testing.T) {
+	suite.Long(t)
 	cfg := loadConfig(t, small, "stop.versions=1000000", "evaluate.every=20", "clients.speed.median=1s")
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 3)

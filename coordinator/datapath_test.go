@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weir/internal/suite"
 	"weir/compress"
 	"weir/protocol"
 	"weir/transport"
@@ -78,7 +79,8 @@ func (l *lab) meterTraffic() *trafficMeter {
 
 // Each byte of a version is downloaded once, over a direct connection, and the nodes share the load.
 // Updates go to the leader. Neither an old node nor a silent one stops that.
-func TestTransfersUseDirectConns(t *testing.T) {
+func TestTransfersUseDirectConns_Long(t *testing.T) {
+	suite.Long(t)
 	const dim, versions, workers, framesPerUpdate = 200_000, 5, 2, 4
 	for name, c := range map[string]struct {
 		set, oldNode, brokenNode string
@@ -160,7 +162,8 @@ func TestStripesOfAVersion(t *testing.T) {
 }
 
 // The log holds the sum of a window's updates if that is smaller, with the same model as without.
-func TestLogHoldsTheSmallerOfUpdatesAndSum(t *testing.T) {
+func TestLogHoldsTheSmallerOfUpdatesAndSum_Long(t *testing.T) {
+	suite.Long(t)
 	for name, c := range map[string]struct {
 		clients  int
 		compress string

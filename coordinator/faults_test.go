@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weir/internal/suite"
 	"weir/config"
 )
 
@@ -47,7 +48,8 @@ var hosted = map[string][]uint32{
 // Nodes and workers are killed and stopped, the whole cluster is killed, the network comes apart,
 // loses, doubles and delays messages. Then everything is whole again and the run comes to its end:
 // nothing was lost, nothing was applied twice, all nodes hold the same, and the log leads there.
-func TestNothingIsLostWhateverDies(t *testing.T) {
+func TestNothingIsLostWhateverDies_Long(t *testing.T) {
+	suite.Long(t)
 	for i, sets := range [][]string{
 		{},
 		{"compress={kind: topk, k: 3, values: int8, feedback: ec}", "aggregate={kind: fedasync}"},

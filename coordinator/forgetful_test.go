@@ -46,7 +46,8 @@ func (l *lab) putBack(id, copied string) {
 // A node's folder is lost, or put back to what it was some seconds ago, while another node is away;
 // that one comes back, and the leader dies: before, meanwhile or later. Nothing that anybody was
 // told is committed may be missing.
-func TestForgetfulNodes(t *testing.T) {
+func TestForgetfulNodes_Long(t *testing.T) {
+	suite.Long(t)
 	cases := []struct {
 		putBack bool
 		when    string // the leader dies

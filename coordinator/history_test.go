@@ -210,7 +210,8 @@ type newestSeen struct{ version uint64 }
 // The history of a cluster in which everything goes wrong is that of one ledger: there is an order
 // of all that workers asked for, each thing between the asking and the answer, in which versions
 // come one after another.
-func TestHistoryIsLinearizable(t *testing.T) {
+func TestHistoryIsLinearizable_Long(t *testing.T) {
+	suite.Long(t)
 	seeds := suite.Repeats(5, 50)
 	cfg := lossyConfig(t)
 	for seed := range seeds {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"weir/internal/suite"
 	"weir/coordinator/web"
 	"weir/internal/headless"
 )
@@ -36,7 +37,8 @@ func open(t *testing.T, b *headless.Browser, url string) {
 // The page follows its run from the wait for clients to the end, without being loaded again: it
 // says what is waited for, where the run is, that nobody leads, that the run is over. It asks for
 // nothing but itself.
-func TestLivePage(t *testing.T) {
+func TestLivePage_Long(t *testing.T) {
+	suite.Long(t)
 	b := headless.Open(t)
 	s := newHTTPLab(t, loadConfig(t, onSite), 3)
 	urls := s.startNodes()
@@ -88,7 +90,8 @@ func TestLivePage(t *testing.T) {
 }
 
 // A page that was open when its run ended says so, and goes on saying it when the node has ended.
-func TestLivePageOfARunThatEnds(t *testing.T) {
+func TestLivePageOfARunThatEnds_Long(t *testing.T) {
+	suite.Long(t)
 	b := headless.Open(t)
 	s := newHTTPLab(t, loadConfig(t, onSite, "stop.versions=60"), 1)
 	urls := s.startNodes()
@@ -111,7 +114,8 @@ func evaluate[T any](t *testing.T, b *headless.Browser, script string) T {
 // With ten thousand clients the page stays short, on a phone too, and leads to every one of them:
 // by pages, in any order, and by a search. All of them are absent here, which makes the page no
 // shorter.
-func TestLivePageOfThousands(t *testing.T) {
+func TestLivePageOfThousands_Long(t *testing.T) {
+	suite.Long(t)
 	b := headless.Open(t)
 	s := newHTTPLab(t, loadConfig(t, "name: thousands\nproblem: {kind: none, dim: 100}\nclients: {count: 10000}"), 1)
 	urls := s.startNodes()

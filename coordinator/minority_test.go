@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weir/internal/suite"
 	"weir/coordinator/raftlog"
 	"weir/replica"
 )
@@ -13,7 +14,8 @@ import (
 // workers on their side. When the network is whole again it takes over what they did: entry by
 // entry, or by a snapshot where the log does not go back so far; its record has all rows in either
 // case.
-func TestMinorityNeverCommits(t *testing.T) {
+func TestMinorityNeverCommits_Long(t *testing.T) {
+	suite.Long(t)
 	for name, bySnapshot := range map[string]bool{"by entries": false, "by a snapshot": true} {
 		t.Run(name, func(t *testing.T) {
 			cfg := lossyConfig(t)

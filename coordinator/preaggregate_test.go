@@ -21,7 +21,8 @@ import (
 
 // Pre-aggregation changes no decision and delays none, however a window closes. A recorded log turns
 // it off.
-func TestPreAggregationDelaysNoVersion(t *testing.T) {
+func TestPreAggregationDelaysNoVersion_Long(t *testing.T) {
+	suite.Long(t)
 	for _, policy := range []string{
 		"{kind: fedavg}", "{kind: fedavg, quorum: 0.8}", "{kind: fedavg, quorum: 0.5, grace: 150ms}", "{kind: fedavg, deadline: 800ms}",
 		"{kind: fedbuff, size: 4}", "{kind: fedfix, window: 700ms}",
@@ -53,7 +54,8 @@ stop: {versions: 10}`, "aggregate="+policy)
 // While the log has sums in place of updates, leaders and workers are killed and cut off. In the
 // end the model is the sum of the rounds that the record lists, each once, and no client has
 // skipped a round.
-func TestFoldedUpdatesCountOnce(t *testing.T) {
+func TestFoldedUpdatesCountOnce_Long(t *testing.T) {
+	suite.Long(t)
 	seeds := suite.Repeats(4, 40)
 	for seed := range uint64(seeds) {
 		dim, size := []int{5_000, 70_000}[seed%2], []int{6, 4}[seed/2%2] // one frame or two; all clients wait, or others go on

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weir/internal/suite"
 	"weir/record"
 	"weir/simulate"
 	"weir/transport"
@@ -34,7 +35,8 @@ func (c tripwire) Publish(subject string, data []byte) error {
 
 // A run continues promptly after a partition, whichever message the partition swallowed: the
 // timeouts that grew during the outage do not have to run out.
-func TestRunContinuesPromptlyAfterPartition(t *testing.T) {
+func TestRunContinuesPromptlyAfterPartition_Long(t *testing.T) {
+	suite.Long(t)
 	const (
 		config = `
 problem: {kind: learn, dataset: synthetic, model: {kind: mlp, hidden: [64]}}
@@ -102,7 +104,8 @@ evaluate: {every: 100}
 // With clients.durations a run continues after all its processes have ended, and reaches the
 // simulator's model at the simulator's times.
 // The workers come back with updates that they had computed and not delivered.
-func TestFixedDurationsResume(t *testing.T) {
+func TestFixedDurationsResume_Long(t *testing.T) {
+	suite.Long(t)
 	hosted := map[string][]uint32{"worker-a": {0, 1, 2}, "worker-b": {3, 4, 5}}
 	for _, policy := range []string{"{kind: fedbuff, size: 2}", "{kind: fedavg}", "{kind: fedfix, window: 700ms}"} {
 		cfg := loadConfig(t, exact, "aggregate="+policy, "stop.versions=24", "local={steps: 1}")

@@ -7,12 +7,14 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/internal/suite"
 	"weir/config"
 	"weir/transport"
 )
 
 // With real NATS servers and top-k, the nodes send at most 1.15 times what the workers download.
-func TestRoutesCarryNoTransfers(t *testing.T) {
+func TestRoutesCarryNoTransfers_Long(t *testing.T) {
+	suite.Long(t)
 	const workers = 4
 	cfg := loadConfig(t, fmt.Sprintf(`
 problem: {kind: none, dim: 100000}

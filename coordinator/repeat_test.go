@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"weir/internal/suite"
 	"weir/config"
 	"weir/measure"
 	"weir/record"
@@ -36,7 +37,8 @@ func outcomes(t *testing.T, run *record.Loaded) (all []outcome) {
 
 // A simulation on the machines that a cluster's run measured, with its policy and seed, makes the
 // same versions of the same updates, however slow messages and disks were.
-func TestMeasuredRunIsRepeated(t *testing.T) {
+func TestMeasuredRunIsRepeated_Long(t *testing.T) {
+	suite.Long(t)
 	for _, policy := range []string{
 		"aggregate.memory=mean", "{kind: fedbuff, size: 2}", "{kind: fedasync}", "{kind: fedfix, window: 200ms}",
 		"{kind: fedfix}", "{kind: fedavg, quorum: 0.6}", "{kind: fedavg, deadline: 300ms}",

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weir/internal/suite"
 	"weir/coordinator/quorum"
 	"weir/record"
 	"weir/report/causes"
@@ -174,7 +175,8 @@ func TestTheRecordShowsSlowDisks(t *testing.T) {
 
 // Time without a leader is time of the run, whoever leads next, and the run waited for a leader:
 // not for updates, and not for a client.
-func TestTheRecordShowsThatNobodyLed(t *testing.T) {
+func TestTheRecordShowsThatNobodyLed_Long(t *testing.T) {
+	suite.Long(t)
 	for _, policy := range []string{"fedbuff", "fedfix", "fedavg"} {
 		cfg := lossyConfig(t, "stop.time=30s", "clients.dropout=0", "clients.speed.median=50ms", "clients.link={up: 0, latency: 1ms}",
 			"aggregate={kind: "+policy+"}")

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weir/internal/suite"
 	"weir/compress"
 	"weir/ledger"
 	"weir/protocol"
@@ -37,7 +38,8 @@ func spillAndSnapshot(c *Config) {
 
 // Nodes that spill make the simulator's models, also after a restart and after a snapshot from the
 // leader.
-func TestSpillingChangesNoResult(t *testing.T) {
+func TestSpillingChangesNoResult_Long(t *testing.T) {
+	suite.Long(t)
 	for _, set := range []string{"compress.kind=identity", "compress={kind: quant, down: {kind: quant}}"} {
 		t.Run(set, func(t *testing.T) {
 			cfg, dir := loadConfig(t, severalFrames, set), filepath.Join(t.TempDir(), "sim")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"weir/internal/suite"
 	"weir/config"
 	"weir/fleet"
 	"weir/record"
@@ -103,7 +104,8 @@ func orders(t *testing.T, run *record.Loaded) (all []order) {
 
 // A simulation on the machines of a recorded run, with its policy and seed, makes the same versions
 // of the same updates at the same times.
-func TestRecordedRunIsRepeated(t *testing.T) {
+func TestRecordedRunIsRepeated_Long(t *testing.T) {
+	suite.Long(t)
 	link := "clients.link={up: 1Mbit, down: 5Mbit, latency: 40ms}"
 	for _, sets := range [][]string{
 		{"aggregate.kind=fedbuff", "aggregate.size=3", link},
@@ -225,7 +227,8 @@ func TestOutages(t *testing.T) {
 }
 
 // What cannot be compared is refused before anything is simulated, or after the first run.
-func TestPredictRefusesEarly(t *testing.T) {
+func TestPredictRefusesEarly_Long(t *testing.T) {
+	suite.Long(t)
 	for want, sets := range map[string][]string{
 		"short: has at most 4 evaluations, but a target needs 5: lower evaluate.every, or lengthen the run": {
 			"evaluate.every=10",

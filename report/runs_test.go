@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/record"
 )
 
@@ -38,7 +39,8 @@ func TestReadKeepsWhatAComparisonShows(t *testing.T) {
 }
 
 // A thousand runs must fit into 200 MB, of which half is garbage.
-func TestAThousandRunsTakeLittleMemory(t *testing.T) {
+func TestAThousandRunsTakeLittleMemory_Long(t *testing.T) {
+	suite.Long(t)
 	const n = 20
 	dir := sample{policy: "fedasync", versions: 5000}.folder(t)
 	used := func() int {

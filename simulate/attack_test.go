@@ -135,7 +135,8 @@ func TestWrongUpdatesCostLittle_Long(t *testing.T) {
 
 // With unbiased weights a slow client overshoots, which raises the norm bound. Wrong updates must not
 // pass for the rest of its long round, whether that client is an attacker (0) or honest (3).
-func TestAnOvershootAdmitsFewWrongUpdates(t *testing.T) {
+func TestAnOvershootAdmitsFewWrongUpdates_Long(t *testing.T) {
+	suite.Long(t)
 	for _, durations := range []string{"[20, 1, 1, 1, 1, 1, 1, 1, 1]", "[1, 1, 1, 20, 1, 1, 1, 1, 1]"} {
 		cfg := load(t, "attacked.yaml", "aggregate={kind: fedasync, weights: unbiased}", "clients.durations="+durations,
 			"stop.time=90s", "evaluate.every=1000", "seed=3")
@@ -150,7 +151,8 @@ func TestAnOvershootAdmitsFewWrongUpdates(t *testing.T) {
 }
 
 // Clients whose updates have grown past the bound take part again.
-func TestClientsThatAreTooLargeAreHeardAgain(t *testing.T) {
+func TestClientsThatAreTooLargeAreHeardAgain_Long(t *testing.T) {
+	suite.Long(t)
 	cfg := load(t, "attacked.yaml", "aggregate={kind: fedbuff, size: 4, max_norm: 0.5}") // most updates are larger
 	rows := &rows{}
 	result, err := Run(context.Background(), cfg, Options{Rows: rows})
@@ -170,7 +172,8 @@ func TestClientsThatAreTooLargeAreHeardAgain(t *testing.T) {
 }
 
 // Work that is always wrong does not get in by parts. What the run loses is these clients' data.
-func TestWorkThatIsAlwaysWrongStaysOut(t *testing.T) {
+func TestWorkThatIsAlwaysWrongStaysOut_Long(t *testing.T) {
+	suite.Long(t)
 	for _, policy := range []string{"aggregate={kind: fedbuff, size: 4}", "aggregate={}"} {
 		_, _, updates := attack(t, load(t, "attacked.yaml", policy, "stop.time=60s", "seed=3"), 1)
 		wrong := slices.DeleteFunc(updates, func(u record.UpdateRow) bool { return u.Client >= 3 })
@@ -184,7 +187,8 @@ func TestWorkThatIsAlwaysWrongStaysOut(t *testing.T) {
 
 // With this seed a wrong update comes before there is anything to compare it with. It must not stay
 // in the update memory, where it would move every version: the accuracy is 0.69 then.
-func TestTheMemoryForgetsAWrongFirstUpdate(t *testing.T) {
+func TestTheMemoryForgetsAWrongFirstUpdate_Long(t *testing.T) {
+	suite.Long(t)
 	for _, rules := range []ledger.Rules{ledger.RulesV3, ledger.RulesV4} {
 		if accuracy := attackAlways(t, rules, "seed=7"); accuracy < 0.8 {
 			t.Errorf("rules %d: accuracy %.3f", rules, accuracy)

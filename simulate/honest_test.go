@@ -12,13 +12,15 @@ import (
 	"strings"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/aggregate"
 	"weir/config"
 	"weir/ledger"
 )
 
 // The norm bound refuses no honest client, however late it joins and however slow it is.
-func TestLateJoinersAreNotRefused(t *testing.T) {
+func TestLateJoinersAreNotRefused_Long(t *testing.T) {
+	suite.Long(t)
 	policies := []string{"seed=1", "aggregate.kind=fedavg", "aggregate.kind=fedasync", "aggregate.kind=fedbuff", "aggregate.kind=fedfix"}
 	for seed := range 50 {
 		random := rand.New(rand.NewPCG(uint64(seed), 34))
@@ -66,7 +68,8 @@ var (
 
 // The norm bound of clusters refuses no honest client in fleets whose sizes differ by up to 100 to 1,
 // at small and large learning rates, whether or not large clients take longer.
-func TestLargeClientsAreNotRefused(t *testing.T) {
+func TestLargeClientsAreNotRefused_Long(t *testing.T) {
+	suite.Long(t)
 	policies := []string{"seed=1", "aggregate.kind=fedavg", "seed=1", "aggregate.kind=fedbuff", "aggregate.kind=fedfix"}
 	seeds := []int{
 		1917,             // a tiny client is heard first, and the largest ones last

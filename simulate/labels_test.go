@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/fleet/speed"
 	"weir/problem/learn/dataset"
 	"weir/problem/learn/network"
@@ -20,7 +21,8 @@ import (
 // has them. With an update memory the model knows them as well as with FedAvg.
 //
 // WEIR_SEEDS=5 with WEIR_DATA runs the comparison on Fashion-MNIST.
-func TestMemoryHearsSlowClients(t *testing.T) {
+func TestMemoryHearsSlowClients_Long(t *testing.T) {
+	suite.Long(t)
 	s := slowData{data: "synthetic", clients: 40, hidden: 32, seeds: 2, rounds: 600, until: 60}
 	if n, err := strconv.Atoi(os.Getenv("WEIR_SEEDS")); err == nil && os.Getenv("WEIR_DATA") != "" {
 		s = slowData{data: "fashion-mnist", clients: 100, hidden: 128, seeds: n, rounds: 500, until: 40}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/config"
 	"weir/fleet"
 	"weir/problem"
@@ -15,7 +16,8 @@ import (
 
 // With an update memory every policy settles where FedAvg does when nobody is late: through lost
 // and damaged updates, clients that vanish, one that is 40 times slower, and compression.
-func TestMemoryIsFairAtAnySpeed(t *testing.T) {
+func TestMemoryIsFairAtAnySpeed_Long(t *testing.T) {
+	suite.Long(t)
 	want := simulated(t, "lossy.yaml", "clients.concurrency=20", "clients.dropout=0", "aggregate.kind=fedavg",
 		"stop.versions=3000").Summary.Theta
 	for _, policy := range []string{

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"weir/internal/suite"
 	"weir/config"
 	_ "weir/internal/suite/seeded"
 	"weir/ledger"
@@ -126,7 +127,8 @@ func TestSlowMoIsASpecialCase(t *testing.T) {
 // another in order and never overlap; at most 1 + pipeline are begun and not settled; a client that
 // could compute does; the ledger gets every round once and in order; and the base is the newest
 // version that was there. Under a synchronous policy, a client also waits for its base to download.
-func TestPipelineKeepsItsPromises(t *testing.T) {
+func TestPipelineKeepsItsPromises_Long(t *testing.T) {
+	suite.Long(t)
 	rapid.Check(t, func(t *rapid.T) {
 		kind := rapid.SampledFrom([]string{"co2", "fedavg", "fedfix", "fedbuff", "fedasync"}).Draw(t, "kind")
 		up := rapid.SampledFrom([]string{"0", "1kbit", "300bit"}).Draw(t, "up")

@@ -4,13 +4,16 @@ import (
 	"fmt"
 	"math"
 	"testing"
+
+	"weir/internal/suite"
 )
 
 // The price of asynchrony, where the slowest clients want what is farthest away: with identical
 // weights a run settles where the participation shares say, not at the optimum; unbiased FedFix
 // settles at the optimum, the nearer the smaller the local rate (arXiv 2206.10189, sections 3 and
 // 4).
-func TestPriceOfAsynchrony(t *testing.T) {
+func TestPriceOfAsynchrony_Long(t *testing.T) {
+	suite.Long(t)
 	const optimum = 45 // the mean of 0, 10, ..., 90
 	predicted := map[string]float64{}
 	for kind, set := range map[string]string{"fedasync": "aggregate.alpha=0.6", "fedbuff": "aggregate.size=3"} {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/fleet"
 	"weir/problem"
 	"weir/vec"
@@ -19,7 +20,8 @@ import (
 // with two vectors in all and a fiftieth of the bytes.
 //
 // WEIR_SEEDS=30 with WEIR_DATA runs the comparison on Fashion-MNIST.
-func TestMemoryIsAsFastAsRingleader(t *testing.T) {
+func TestMemoryIsAsFastAsRingleader_Long(t *testing.T) {
+	suite.Long(t)
 	sets, seeds, until, every, goal := []string{"clients={count: 20, concurrency: 20}", "problem.model.hidden=[16]"}, 5, 40, 1., .15
 	own, rate := "0.1", "0.05" // learning rates: the best of five each, on other seeds
 	if n, err := strconv.Atoi(os.Getenv("WEIR_SEEDS")); err == nil && os.Getenv("WEIR_DATA") != "" {

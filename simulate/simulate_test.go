@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 
+	"weir/internal/suite"
 	"weir/aggregate"
 	"weir/config"
 	"weir/ledger"
@@ -217,7 +218,8 @@ func TestResumedRunIsTheSameRun(t *testing.T) {
 
 // Checkpoints change nothing of the run that writes them. A run that was killed after one, or that
 // has ended, goes on as if it had not.
-func TestCheckpointsOfARunThatGoesOn(t *testing.T) {
+func TestCheckpointsOfARunThatGoesOn_Long(t *testing.T) {
+	suite.Long(t)
 	for _, policy := range slices.Concat(policies, informed, spilled) {
 		t.Run(policy[0], func(t *testing.T) {
 			cfg := load(t, "small.yaml", append(policy, "stop.versions=20")...)
@@ -545,7 +547,8 @@ func TestCompressedDownlinkComesToTheOptimum(t *testing.T) {
 
 // With a time budget every round takes the same time, and a client that is ten times as fast does
 // ten times the work (adaptive local work, docs/algorithms.md#local-training).
-func TestFastClientsDoMoreInATimeBudget(t *testing.T) {
+func TestFastClientsDoMoreInATimeBudget_Long(t *testing.T) {
+	suite.Long(t)
 	r := &rows{}
 	sets := []string{
 		"local={budget: 2s, lr: 0.05, batch: 16}", "clients.speed={kind: two-class, median: 250ms, slow: 0.5, factor: 10}",

@@ -8,11 +8,14 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"weir/internal/suite"
 )
 
 // Clients that train until they reach their optimum are the hardest case for a stale memory, and FedAvg
 // solves it in one round. The default policy must settle too, whatever the clients' sizes and speeds.
-func TestRandomFleetsSettle(t *testing.T) {
+func TestRandomFleetsSettle_Long(t *testing.T) {
+	suite.Long(t)
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		n := []int{2, 3, 4, 6, 10, 30}[r.IntN(6)]

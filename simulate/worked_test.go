@@ -6,6 +6,7 @@ import (
 	"math"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/config"
 )
 
@@ -114,7 +115,8 @@ func TestWorkedTables(t *testing.T) {
 
 // Where each policy settles in the worked example, at a local rate of 1/100: the fair optimum 3 for
 // fedavg and fedfix, the optimum weighted by participation for those with identical weights.
-func TestLongRunMeans(t *testing.T) {
+func TestLongRunMeans_Long(t *testing.T) {
+	suite.Long(t)
 	for _, c := range []struct {
 		name string
 		sets []string

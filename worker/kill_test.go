@@ -30,7 +30,7 @@ import (
 	"weir/vec"
 )
 
-// What TestKills runs: updates of a million parameters, top-k 1% in 8 bits, of eight workers with a
+// What TestKills_Long runs: updates of a million parameters, top-k 1% in 8 bits, of eight workers with a
 // client each. What a client sends is noise that its round's number alone decides, so that it is
 // known what there is to be lost.
 const killed = `
@@ -43,7 +43,7 @@ staleness: {kind: constant}
 evaluate: {every: 1000000}
 `
 
-// TestKills kills real processes with SIGKILL: the leader again and again, workers, and all at
+// TestKills_Long kills real processes with SIGKILL: the leader again and again, workers, and all at
 // once. Then
 //
 //   - every update that a worker was told is committed is in the ledger once, in the version that it was told;
@@ -51,7 +51,8 @@ evaluate: {every: 1000000}
 //   - the nodes have one model, and it is what the recorded log leads to.
 //
 // The short form kills the leader every 5 s for 20 s. The full form kills every 10 s for two minutes.
-func TestKills(t *testing.T) {
+func TestKills_Long(t *testing.T) {
+	suite.Long(t)
 	length, every := 20*time.Second, 5*time.Second
 	if suite.IsFull() {
 		length, every = 2*time.Minute, 10*time.Second

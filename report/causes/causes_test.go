@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/config"
 	"weir/record"
 	"weir/simulate"
@@ -74,7 +75,8 @@ func TestWorkedExample(t *testing.T) {
 func near(a, b float64) bool { return math.Abs(a-b) < 1e-9 }
 
 // In rounds, everybody waits for a slow client. Whoever it is, it is named.
-func TestNamesTheSlowClient(t *testing.T) {
+func TestNamesTheSlowClient_Long(t *testing.T) {
+	suite.Long(t)
 	for slow := range 30 {
 		durations := strings.Split(strings.Repeat("1 ", 30), " ")[:30]
 		durations[slow] = "8"

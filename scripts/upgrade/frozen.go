@@ -57,16 +57,16 @@ var scriptFailurePattern = regexp.MustCompile(`(?m)^\s*FAIL: testdata/[\w-]+\.tx
 
 // runScript runs one testscript. Each line that fails is a difference.
 func (p *releasePair) runScript(ctx context.Context, name string) (differences []difference, err error) {
-	c := p.current.commandInDir(filepath.Join(p.old.sourceDir, "cli"))
+	c := p.current.commandInDir(filepath.Join(p.old.sourceDir, "cli")).withEnv("WEIR_TESTS=long")
 	c.timeout = buildTimeout
-	out, err := c.output(ctx, filepath.Join(p.old.dir, scriptRunnerProgram.name), "-test.v", "-test.run", "^TestScripts$/^"+name+"$")
+	out, err := c.output(ctx, filepath.Join(p.old.dir, scriptRunnerProgram.name), "-test.v", "-test.run", "^TestScripts(_Long)?$/^"+name+"$")
 	for _, at := range scriptFailurePattern.FindAllStringSubmatchIndex(out, -1) {
 		differences = append(differences, difference{item: out[at[2]:at[3]], detail: lastLines(out[:at[1]], 6)})
 	}
 	switch {
-	case len(differences) > 0 && strings.Contains(out, "--- FAIL: TestScripts/"+name+" "):
+	case len(differences) > 0 && regexp.MustCompile(`--- FAIL: TestScripts(_Long)?/`+name+" ").MatchString(out):
 		return differences, nil
-	case err == nil && !regexp.MustCompile(`--- (PASS|SKIP): TestScripts/`+name+" ").MatchString(out):
+	case err == nil && !regexp.MustCompile(`--- (PASS|SKIP): TestScripts(_Long)?/`+name+" ").MatchString(out):
 		return nil, errors.New("the script did not run:\n" + lastLines(out, 8))
 	}
 	return nil, err
