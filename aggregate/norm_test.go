@@ -83,7 +83,7 @@ func TestLargeUpdates(t *testing.T) {
 	}
 }
 
-// When the updates of most clients have grown, whatever the reason, the run goes on.
+// When the updates of most clients have grown, whatever the reason, the run continues.
 func TestWhatMostSendIsNormal(t *testing.T) {
 	n, clients := crowd()
 	refused := 0
@@ -133,7 +133,7 @@ func TestTheBoundOfDifferencesFalls(t *testing.T) {
 	}
 }
 
-func TestAFirstDifferenceIsRegrettedOnce(t *testing.T) {
+func TestAFirstDifferenceResetsTheMemoryOnce(t *testing.T) {
 	n, bound, clients := Norms{Differences: true}, NormBound{12, true}, make([]Sizes, 3)
 	for i, norm := range []float64{30, 1, 1} {
 		if n.Regrets(bound, &clients[0]) || n.Refuses(bound, &clients[i], norm, false) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestStridesWidenWithManySteadyClients(t *testing.T) {
+func TestStepScalesGrowWithManySteadyClients(t *testing.T) {
 	gait := Gait{Shortest: .5, Base: .2, Slope: 2, Growth: 4. / 3, Widest: .6}
 	for _, c := range []struct {
 		before, cosine float64

@@ -55,7 +55,7 @@ evaluate: {every: 1000000}
 stop: {versions: 100000000}
 `
 
-// One worker has good keys and does its worst. The others' updates go on being committed, no node
+// One worker has good keys and does its worst. The others' updates are still committed, no node
 // grows without bound, and it speaks for nobody but its own clients. The full form makes each
 // attack by itself for longer, and prints how the others fare, against the time before and after
 // it.
@@ -113,7 +113,7 @@ func TestFloodsChangeNoLeader_Full(t *testing.T) {
 	for _, a := range requests {
 		changes := 0
 		for range tries {
-			s.take() // when it is barred no longer
+			s.take() // when it is banned no longer
 			before := s.term()
 			s.under(a.make, func(context.Context) { time.Sleep(3 * time.Second) })
 			if s.term() != before {
@@ -359,7 +359,7 @@ func (s *siege) probe(ctx context.Context) (slowest time.Duration) {
 	return slowest
 }
 
-// nothingTaken wants every client of the honest workers with its worker: their updates go on.
+// nothingTaken wants every client of the honest workers with its worker: their updates continue.
 func (s *siege) nothingTaken() {
 	s.t.Helper()
 	before := s.told()
@@ -435,7 +435,7 @@ func members(clients ...uint32) (all []protocol.Member) {
 	return all
 }
 
-// hellos says hello with a configuration that is none.
+// hellos sends a heartbeat with a configuration that is none.
 func hellos(text string) func(*mallory) {
 	hello := protocol.Encode(protocol.Hello{Worker: "mallory", Process: mallorysProcess, Config: text, Clients: members(4, 5)})
 	return func(m *mallory) { m.ask(m.subjects.Hello(), m.inbox, hello) }
@@ -456,7 +456,7 @@ func (s *siege) take() {
 	})
 }
 
-// greet says hello as honest workers do, and returns where mallory's clients stand.
+// greet sends a heartbeat as honest workers do, and returns where mallory's clients stand.
 func (m *mallory) greet(config string) []protocol.Note {
 	h := protocol.Hello{Worker: "mallory", Process: mallorysProcess, Config: config, Clients: members(m.s.own...)}
 	answer, err := m.Request(m.subjects.Hello(), protocol.Encode(h), time.Second)

@@ -25,7 +25,7 @@ func TestFailovers_Full(t *testing.T) {
 			var elections, commits []time.Duration
 			for range times {
 				m.commits(20)
-				time.Sleep(time.Second) // beats have told all nodes who leads
+				time.Sleep(time.Second) // heartbeats have told all nodes who leads
 				elected, committed := m.failover()
 				elections, commits = append(elections, elected), append(commits, committed)
 			}

@@ -94,9 +94,9 @@ func TestSimulationsStartedAtOnceShareNoFolder(t *testing.T) {
 	}
 }
 
-// Whatever ends a simulation, it leaves its rows, and goes on from its last checkpoint to the same
+// Whatever ends a simulation, it leaves its rows, and continues from its last checkpoint to the same
 // bits.
-func TestAKilledSimulationGoesOn(t *testing.T) {
+func TestAKilledSimulationContinues(t *testing.T) {
 	t.Parallel()
 	for _, how := range []syscall.Signal{syscall.SIGKILL, syscall.SIGHUP} {
 		t.Run(how.String(), func(t *testing.T) {
@@ -155,7 +155,7 @@ func small(t *testing.T, size string) string {
 	return dir
 }
 
-// A full disk ends a simulation, which keeps what it has and goes on when there is room.
+// A full disk ends a simulation, which keeps what it has and continues when there is room.
 func TestASimulationOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := small(t, "1m")
@@ -190,7 +190,7 @@ func TestASimulationOnAFullDisk(t *testing.T) {
 	}
 }
 
-// A cluster whose disk is full says so at the terminal, waits, and goes on when there is room.
+// A cluster whose disk is full says so at the terminal, waits, and continues when there is room.
 func TestAClusterOnAFullDisk_Long(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()

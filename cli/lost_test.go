@@ -165,7 +165,7 @@ func (l *loss) obey(node, said string) {
 	}
 }
 
-// recover waits until the run goes on with all nodes, and does meanwhile what nodes that end say is
+// recover waits until the run continues with all nodes, and does meanwhile what nodes that end say is
 // to be done.
 func (l *loss) recover() {
 	before := l.status().Version

@@ -29,7 +29,7 @@ var programs = map[string]func(){"weir": Main}
 
 func TestMain(m *testing.M) {
 	suite.Isolate()
-	// Stories of clusters wait more than they compute.
+	// Tests of clusters wait more than they compute.
 	flag.Set("test.parallel", strconv.Itoa(3*runtime.GOMAXPROCS(0))) //nolint:errcheck // the flag exists
 	testscript.Main(m, programs)
 }

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/suite"
 	"weir/cli/local"
+	"weir/internal/suite"
 )
 
-// Every node gets other addresses while all are down: the run goes on, with the new cluster file.
+// Every node gets other addresses while all are down: the run continues, with the new cluster file.
 func TestNodesMove_Long(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
@@ -93,7 +93,7 @@ func TestAddressOfAnotherRun_Long(t *testing.T) {
 }
 
 // A majority of the nodes' folders is gone for good: the others stand still, and nodes rescue has
-// the run go on from one.
+// the run continue from one.
 func TestRescue_Long(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()

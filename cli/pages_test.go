@@ -50,7 +50,7 @@ var others = []other{
 	{`python -m weir\.devices .*|weir sim .*=phones\.yaml`, "test_a_run_on_the_devices", "with two devices"},
 }
 
-// forms are the commands that run in another form: they end sooner, or while the page goes on.
+// forms are the commands that run in another form: they end sooner, or while the page continues.
 var forms = []form{
 	{"README", `go run \./cmd/weir (.*)`, `go install ./cmd/weir; weir $1`},
 	{"README", `weir up configs/pipeline\.yaml`, `$0 --set stop.versions=10`},
@@ -138,7 +138,7 @@ done`,
 	{"privacy", `weir sweep .*`, `$0 --seeds 1 --set stop.versions=5 --set problem.partition.kind=iid`},
 	{"privacy", `weir submit .*`, `on ada $0 --set problem.threads=1`},
 	{"runs", `weir serve.*`, `export WEIR_SERVICE=$$PWD/queue; weir serve & serves=$$!; until weir runs local:; do sleep .1; done`},
-	{"runs", `weir submit .*`, `$0 --set stop.time=1h`}, // they are at work until they are stopped
+	{"runs", `weir submit .*`, `$0 --set stop.time=1h`}, // they are active until they are stopped
 	{"runs", `weir logs .*`, `$0 >followed &`},
 	{"runs", `weir stop .*`, `$0; weir stop local:1; wait $$!`},
 	{"runs", `weir fetch .*`, `$0; kill $$serves; wait`},

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// hold lets a process stand still, or go on.
+// hold lets a process stand still, or continue.
 func hold(p *os.Process, still bool) error {
 	if still {
 		return p.Signal(syscall.SIGSTOP)

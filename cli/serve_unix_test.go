@@ -114,7 +114,7 @@ func (m *team) kills(name string, flags [][]string) {
 // While leaders are killed, people submit runs and list them. Every answer fits one order of
 // events, so no acknowledged run is lost. WEIR_REPEAT sets the number of kills. Then a server
 // loses all but its key, and gets list and bundles back.
-func TestTheListSurvivesItsLeaders_Long(t *testing.T) {
+func TestTheServiceStateSurvivesItsLeaders_Long(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t).found(3)

@@ -163,7 +163,7 @@ func TestOptionsOfAServer_Long(t *testing.T) {
 }
 
 // The list of runs names the machine whose disk is full, and the run continues when there is room.
-func TestTheListNamesAFullDisk_Long(t *testing.T) {
+func TestTheServiceStateNamesAFullDisk_Long(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t)

@@ -20,8 +20,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"weir/internal/suite"
 	"weir/config"
+	"weir/internal/suite"
 	"weir/keys"
 	"weir/transport"
 )
@@ -314,7 +314,7 @@ func (g *gates) revoked(ours func(string) *keys.Folder) {
 }
 
 // cutOff waits until node-3 hears nothing more of the log that it had been sent until then, while
-// the others go on.
+// the others continue.
 func (g *gates) cutOff(before *keys.Folder) {
 	at := func() uint64 {
 		now := g.keys

@@ -423,7 +423,7 @@ func TestRestoreRefusesWhatIsNotAMemory(t *testing.T) {
 
 // With an uptake, an update is that of the vector which lies so far on the way from h to g: under
 // every compressor, in the statistics too, and whether it is sent or lent.
-func TestUptakeSendsAPartOfTheWay(t *testing.T) {
+func TestEMACoefficientSendsAPartOfTheWay(t *testing.T) {
 	const dim = 3*tileSize + 5
 	for _, compressor := range []Compressor{Identity{}, TopK{defaultShare}} {
 		for _, feedback := range []Feedback{EF21{PerClient}, EControl{ServerMemory: PerClient}} {

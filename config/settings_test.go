@@ -36,7 +36,7 @@ func TestDigest(t *testing.T) {
 	}
 }
 
-// A run goes on with a weir that writes more of the defaults, or in another order.
+// A run continues with a weir that writes more of the defaults, or in another order.
 func TestNewDefaultsAreNoDifference(t *testing.T) {
 	c, err := read(t, "aggregate: {kind: fedbuff}")
 	if err != nil {

@@ -52,7 +52,7 @@ func TestChosenValuesStay(t *testing.T) {
 	}
 }
 
-// A run that an earlier build began goes on, although a key of its config has no effect any more.
+// A run that an earlier build began continues, although a key of its config has no effect any more.
 func TestUnusedKeysOfAnEarlierBuild(t *testing.T) {
 	const text = "name: play\nproblem: {kind: waterfill, file: game.json}\nclients: {count: 2}\nlocal: {epochs: 1}"
 	if _, err := load("play.yaml", []byte(text), nil); err == nil {

@@ -19,7 +19,7 @@ import (
 	"weir/worker"
 )
 
-// Whatever a worker or a stranger sends, it is refused by name and counted, and the run goes on to
+// Whatever a worker or a stranger sends, it is refused by name and counted, and the run continues to
 // its end, which is that of the log.
 func TestBadInputIsRefusedByName(t *testing.T) {
 	cfg := lossyConfig(t, "stop={time: 20s}")

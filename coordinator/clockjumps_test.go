@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A clock that is set, forward or back, is counted, and the run's time goes on as it did.
+// A clock that is set, forward or back, is counted, and the run's time continues as it did.
 func TestClockThatIsSet(t *testing.T) {
 	cfg := loadConfig(t, small)
 	synctest.Test(t, func(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/suite"
 	"weir/coordinator/quorum"
+	"weir/internal/suite"
 	"weir/protocol"
 	"weir/transport"
 	"weir/worker"
@@ -34,7 +34,7 @@ func (l *lab) sendControl(c protocol.Control) string {
 	return reply.Error
 }
 
-// A node joins while the run goes on, from a snapshot, and counts for the majority: with it one of
+// A node joins while the run continues, from a snapshot, and counts for the majority: with it one of
 // the first three can be removed and another die. An order ends the run, and all that are left have
 // the same record, from version 0.
 func TestMembership_Long(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 )
 
 // A worker whose copy of the data has other content is refused, also if it came before the run had
-// its problem. A run that an earlier build began has no digest of its data, and goes on.
+// its problem. A run that an earlier build began has no digest of its data, and continues.
 func TestWorkersWithOtherDataAreRefused(t *testing.T) {
 	own := problem.Description{Data: "rows.txt, 80 rows", Dim: 2, Samples: []int{40, 40}, Content: "its digest"}
 	other, earlier := own, own

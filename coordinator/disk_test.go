@@ -17,7 +17,7 @@ import (
 	"weir/replica"
 )
 
-// A node whose disk is full says so and ends, whether it leads or not; the others go on, and once
+// A node whose disk is full says so and ends, whether it leads or not; the others continue, and once
 // there is room again it comes back and ends with what they have.
 func TestFullDiskEndsOneNode(t *testing.T) {
 	cfg := lossyConfig(t)

@@ -33,7 +33,7 @@ func (p steady) Work(ctx context.Context, r problem.Round, x, delta []float32) (
 }
 
 // A worker that is told to end in the middle of its rounds finishes and delivers them, begins no
-// others, and ends before its time is over. The run goes on without it.
+// others, and ends before its time is over. The run continues without it.
 func TestToldWorkerFinishesItsRounds(t *testing.T) {
 	cfg := loadConfig(t, small, "clients.concurrency=0", "evaluate.every=1000", "stop={versions: 0, time: 200s}")
 	opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})

@@ -115,7 +115,7 @@ func newOpenedState(tb testing.TB, cfg config.Config) *replica.State[float32] {
 	return s
 }
 
-// applyRunStart begins a run whose clients are all at work, and returns its log. Without a genesis,
+// applyRunStart begins a run whose clients are all active, and returns its log. Without a genesis,
 // which takes milliseconds to be read.
 func applyRunStart(tb testing.TB, n *node[float32]) []byte {
 	tb.Helper()

@@ -8,9 +8,9 @@ import (
 	"weir/transport"
 )
 
-// Where workers have keys, nobody says hello under a name that only looks like its own in a
+// Where workers have keys, nobody sends a heartbeat under a name that only looks like its own in a
 // subject.
-func TestHelloUnderAnotherName(t *testing.T) {
+func TestHeartbeatUnderAnotherName(t *testing.T) {
 	l := newTestLeader(t, loadConfig(t, fuzzedRun))
 	hello := l.heartbeatHandler(t.Context())
 	say := func(name string) (refused uint64) {

@@ -21,7 +21,7 @@ import (
 )
 
 // history is what workers see of the ledger: their updates, from the first frame that is sent to
-// the news of what became of it, and the versions that they read. Its clock counts what happens.
+// the notifications of what became of it, and the versions that they read. Its clock counts what happens.
 type history struct {
 	l        *lab
 	subjects transport.Subjects

@@ -29,7 +29,7 @@ type httpLab struct {
 	conf    func(*Config) // changes a node's configuration; nil for no change
 }
 
-// onSite is a run of quick clients that goes on until it is told to stop.
+// onSite is a run of quick clients that continues until it is told to stop.
 const onSite = `
 name: on-site
 seed: 3

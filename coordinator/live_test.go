@@ -8,9 +8,9 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"weir/internal/suite"
 	"weir/coordinator/web"
 	"weir/internal/headless"
+	"weir/internal/suite"
 )
 
 // seen waits until the page says one of these.
@@ -89,7 +89,7 @@ func TestLivePage_Long(t *testing.T) {
 	}
 }
 
-// A page that was open when its run ended says so, and goes on saying it when the node has ended.
+// A page that was open when its run ended says so, and keeps saying so when the node has ended.
 func TestLivePageOfARunThatEnds_Long(t *testing.T) {
 	suite.Long(t)
 	b := headless.Open(t)

@@ -5,12 +5,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/suite"
 	"weir/coordinator/raftlog"
+	"weir/internal/suite"
 	"weir/replica"
 )
 
-// A leader that is parted from the others commits nothing any more, while they go on with the
+// A leader that is parted from the others commits nothing any more, while they continue with the
 // workers on their side. When the network is whole again it takes over what they did: entry by
 // entry, or by a snapshot where the log does not go back so far; its record has all rows in either
 // case.

@@ -25,7 +25,7 @@ func (c connWithoutRules) Request(ctx context.Context, subject string, data []by
 
 // The nodes divide the updates of a worker of 0.2.0 by its EMA coefficient, 0.6. This worker only poses
 // as one, and sends its first update in full, so the first step shows which divisor they took.
-func TestNodesAllowForAnOldWorkersUptake(t *testing.T) {
+func TestNodesAllowForAnOldWorkersEMACoefficient(t *testing.T) {
 	game := filepath.Join(t.TempDir(), "game.json")
 	if err := os.WriteFile(game, []byte(`{"A": [[[1]], [[1]]], "c": [[6], [0]], "theta0": [0]}`), 0o600); err != nil {
 		t.Fatal(err)

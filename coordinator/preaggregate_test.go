@@ -54,11 +54,11 @@ stop: {versions: 10}`, "aggregate="+policy)
 // While the log has sums in place of updates, leaders and workers are killed and cut off. In the
 // end the model is the sum of the rounds that the record lists, each once, and no client has
 // skipped a round.
-func TestFoldedUpdatesCountOnce_Long(t *testing.T) {
+func TestPreAggregatedUpdatesCountOnce_Long(t *testing.T) {
 	suite.Long(t)
 	seeds := suite.Repeats(4, 40)
 	for seed := range uint64(seeds) {
-		dim, size := []int{5_000, 70_000}[seed%2], []int{6, 4}[seed/2%2] // one frame or two; all clients wait, or others go on
+		dim, size := []int{5_000, 70_000}[seed%2], []int{6, 4}[seed/2%2] // one frame or two; all clients wait, or others continue
 		cfg := loadConfig(t, fmt.Sprintf(`
 problem: {kind: none, dim: %d}
 clients: {count: 6, speed: {kind: lognormal, median: 200ms, sigma: 0.3}}

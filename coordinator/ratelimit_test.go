@@ -10,7 +10,7 @@ import (
 	"weir/protocol"
 )
 
-// A worker that resends all that an honest one may is never barred; one that sends much more is,
+// A worker that resends all that an honest one may is never banned; one that sends much more is,
 // and comes back.
 func TestBudgets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -62,7 +62,7 @@ func TestDownloadsAreDelayedNotRefused(t *testing.T) {
 }
 
 // However much some workers take, there is room for the next; and all of it comes back.
-func TestRoom(t *testing.T) {
+func TestBufferQuota(t *testing.T) {
 	r := newBufferQuota(1 << 20)
 	const size = 1 << 20
 	var taken []*update

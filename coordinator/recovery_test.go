@@ -46,7 +46,7 @@ aggregate: {kind: fedavg}
 stop: {versions: 14}
 evaluate: {every: 100}
 `
-		maxRecovery = 2500 * time.Millisecond // a beat, an election and a round
+		maxRecovery = 2500 * time.Millisecond // a heartbeat, an election and a round
 	)
 	cfg := loadConfig(t, config)
 	for _, c := range []struct {

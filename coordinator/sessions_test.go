@@ -57,20 +57,20 @@ func TestLeasesStandStillWithTheirLeader(t *testing.T) {
 		time.Sleep(time.Hour)
 		l.leaseClock.tick()
 		if l.isLeaseExpired(w) {
-			t.Error("a worker is given up before it could be heard")
+			t.Error("a worker's lease expires before its first heartbeat could arrive")
 		}
 		for range 2 * protocol.Lease / protocol.BeatEvery {
 			time.Sleep(protocol.BeatEvery)
 			l.leaseClock.tick()
 		}
 		if !l.isLeaseExpired(w) {
-			t.Error("a worker that says nothing is never given up")
+			t.Error("the lease of a worker without heartbeats never expires")
 		}
 	})
 }
 
 // Nodes that have all lost a part of the log end by name as soon as a worker that knows better says
-// hello. After a rescue the run goes on from what is left, with workers that were there all the
+// hello. After a rescue the run continues from what is left, with workers that were there all the
 // time and with those that come back.
 func TestWorkersKnowWhatNodesHaveLost(t *testing.T) {
 	cfg := lossyConfig(t)

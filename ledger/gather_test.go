@@ -14,7 +14,7 @@ import (
 )
 
 // A program that adds up the weighted updates makes the versions that the machine would make, and a
-// machine that was restored in the middle of a window goes on with the same bits.
+// machine that was restored in the middle of a window continues with the same bits.
 func TestProgramGetsWhatTheSumHas(t *testing.T) {
 	const dim, clients, rounds = 40, 3, 6
 	topK := compress.TopK{Share: compress.Share{K: 9, Values: compress.FP32}}

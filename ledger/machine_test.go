@@ -172,8 +172,8 @@ func TestVersionThatIsNotFiniteStopsTheRun(t *testing.T) {
 	}
 }
 
-// A model goes on from a snapshot with the same bits, whatever its optimiser.
-func TestModelGoesOnFromASnapshot(t *testing.T) {
+// A model continues from a snapshot with the same bits, whatever its optimiser.
+func TestModelContinuesFromASnapshot(t *testing.T) {
 	clipped := outer.CO2{LR: .7, Momentum: .5, Penalty: "gap-elementwise", Clip: "norm"}
 	for _, optimiser := range append(outer.Optimisers.All(), clipped) {
 		start := func() *Model[float32] {

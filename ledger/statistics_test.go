@@ -113,7 +113,7 @@ func (r *statRun) admit(c ledger.Command, update []byte) *ledger.Decision {
 	return d
 }
 
-// folded returns a machine that got an update as a sum in the log, or nil if it cannot be folded.
+// folded returns a machine that got an update as a sum in the log, or nil if it cannot be pre-aggregated.
 func (r *statRun) folded(c ledger.Command, update []byte) *ledger.Machine[float32] {
 	if !r.Folds() {
 		return nil

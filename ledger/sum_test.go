@@ -105,7 +105,7 @@ func read(s *windowSum[float32]) (all []float32) {
 	return all
 }
 
-// A model goes on with the same bits from a snapshot that was taken while updates waited.
+// A model continues with the same bits from a snapshot that was taken while updates waited.
 func TestSnapshotWhileUpdatesWait(t *testing.T) {
 	const dim = minDimForDeferredUpdates + 1234
 	sparse := compress.TopK{Share: compress.Share{Density: 0.01, Values: compress.Int8}}

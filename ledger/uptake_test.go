@@ -87,7 +87,7 @@ func TestSnapshotKeepsTheInitialParameters(t *testing.T) {
 	}
 }
 
-func TestSparseUpdatesHaveAHigherUptake(t *testing.T) {
+func TestSparseUpdatesHaveAHigherEMACoefficient(t *testing.T) {
 	for compressor, want := range map[string]float64{"kind: quant": .3, "kind: topk, density: 0.03": .45, "kind: topk, density: 1": .3} {
 		cfg, err := config.New("clients={count: 8, concurrency: 8}", "compress={"+compressor+"}")
 		if err != nil {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"weir/internal/suite"
 	"weir/config"
 	"weir/fleet"
+	"weir/internal/suite"
 	"weir/record"
 	"weir/simulate"
 )
@@ -182,7 +182,7 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// Nothing of a client that is cut off arrives, fedavg goes on without it when its lease ends, and
+// Nothing of a client that is cut off arrives, fedavg continues without it when its lease ends, and
 // calibration finds the outages in the record.
 func TestOutages(t *testing.T) {
 	machines := &fleet.Machines{Seed: 1}

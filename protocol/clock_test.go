@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A clock's period goes on while nothing contradicts it, and gets more exact.
+// A clock's period continues while nothing contradicts it, and gets more exact.
 func TestClock(t *testing.T) {
 	const ms = millisecond
 	for _, c := range []struct {

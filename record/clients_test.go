@@ -9,7 +9,7 @@ import (
 	"weir/problem"
 )
 
-// A run that goes on from an earlier version replaces the rows that it writes again.
+// A run that continues from an earlier version replaces the rows that it writes again.
 func TestClientsFigures(t *testing.T) {
 	dir := t.TempDir()
 	measured := func(loss float64) []problem.Own {

@@ -201,7 +201,7 @@ func TestReopenRefusesColumnsItDoesNotKnow(t *testing.T) {
 	}
 }
 
-// A run that a build without the newest columns began goes on without them, and reads back.
+// A run that a build without the newest columns began continues without them, and reads back.
 func TestAnOlderRecordKeepsItsColumns(t *testing.T) {
 	r := create(t)
 	must(t, r.Close())
@@ -259,7 +259,7 @@ func BenchmarkUpdate(b *testing.B) {
 	}
 }
 
-// A process that is killed while it moves a record goes on later: the node makes its record again.
+// A process that is killed while it moves a record continues later: the node makes its record again.
 func TestMovingARecordMayEndHalfway(t *testing.T) {
 	r, to := create(t), t.TempDir()
 	must(t, Begin(to, r.Config))

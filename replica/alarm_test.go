@@ -42,7 +42,7 @@ func TestDiverged(t *testing.T) {
 func TestWeightsFarFromOneAreToldOf(t *testing.T) {
 	for name, c := range map[string]struct {
 		weights aggregate.Weighting
-		sums    []float64 // of one version after the other; the last goes on
+		sums    []float64 // of one version after the other; the last continues
 		want    string
 	}{
 		"as they should be": {aggregate.Unbiased{Cap: 10}, []float64{0.4, 1.9, 1}, ""},

@@ -139,7 +139,7 @@ func delayed(log []logged, late int) (all []logged) {
 	return append(all, held...)
 }
 
-// A program that cannot go on ends the run, which says why.
+// A program that cannot continue ends the run, which says why.
 func TestWithoutAnAnswerTheRunEnds(t *testing.T) {
 	s := combining(t, aggregate.FedAsync{Alpha: 1})
 	apply(t, s, Command{Kind: ledger.Register, Samples: 1})

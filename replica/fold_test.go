@@ -89,7 +89,7 @@ func (w *twins) next(random *rand.Rand) Admission {
 	}}
 }
 
-// restart replaces the folded state by one from its snapshot.
+// restart replaces the pre-aggregated state by one from its snapshot.
 func (w *twins) restart() {
 	head, err := w.folded.Snapshot()
 	model := w.folded.Model.AppendSnapshot(nil)
@@ -99,13 +99,13 @@ func (w *twins) restart() {
 	}
 }
 
-// However updates are folded, and wherever a snapshot falls, state and record are those of the
+// However updates are pre-aggregated, and wherever a snapshot falls, state and record are those of the
 // plain log.
-func TestFoldingChangesNoBit(t *testing.T) {
+func TestPreAggregationChangesNoBit(t *testing.T) {
 	for sets, dim := range map[string]int{
 		"seed=1":                70_000, // the default, with its memory; a sum has several frames
 		"aggregate.kind=fedavg": 50,
-		"name=dominant aggregate.kind=fedbuff aggregate.memory=mean aggregate.size=4":     50, // client 0 counts as slow, so its updates are not folded
+		"name=dominant aggregate.kind=fedbuff aggregate.memory=mean aggregate.size=4":     50, // client 0 counts as slow, and is logged alone
 		"aggregate.combine=clip aggregate.size=3 aggregate.separation=2":                  50,
 		"aggregate.kind=fedavg aggregate.memory=mean outer.kind=adam":                     50,
 		"aggregate.kind=fedbuff aggregate.size=4 clients.concurrency=5 staleness.max=1":   50,
@@ -160,7 +160,7 @@ func TestFoldingChangesNoBit(t *testing.T) {
 	}
 }
 
-// What is read as folded updates is written as it was.
+// What is read as pre-aggregated updates is written as it was.
 func FuzzFolded(f *testing.F) {
 	f.Add((&Folded{Mark: 1, Updates: []FoldedUpdate{{Admission: Admission{Command: ledger.Command{Kind: ledger.Admit}}}}}).Append(nil)[1:])
 	f.Fuzz(func(t *testing.T, b []byte) {

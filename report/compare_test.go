@@ -201,8 +201,8 @@ func TestComparePoolsSeeds(t *testing.T) {
 	}
 }
 
-// A game that has come to rest stays there: its pool's curve goes on to the end of the longest run.
-func TestCurvesOfGamesGoOnAtRest(t *testing.T) {
+// A game that has come to rest stays there: its pool's curve continues to the end of the longest run.
+func TestCurvesOfGamesContinueAtRest(t *testing.T) {
 	settings, err := config.Flatten([]byte("problem: {kind: waterfill}"))
 	must(t, err)
 	game := func(stopped string, end float64) loadedRun {

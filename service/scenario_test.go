@@ -226,7 +226,7 @@ func event(random *rand.Rand, l *State) string {
 
 // Whatever happens, in whatever order, the laws hold: no site has more runs than it takes, no two
 // runs have one slot, no client has two sites, states only move on, every run that waits says for
-// whom, an earlier list stays as it was, and a list read back from JSON goes on alike.
+// whom, an earlier list stays as it was, and a list read back from JSON continues alike.
 func TestLaws(t *testing.T) {
 	order, placed := []RunState{Queued, Running, Stopping, Done, Stopped, Failed}, 0
 	for seed := range uint64(20) {
@@ -296,7 +296,7 @@ func (w *world) findViolation() string {
 
 // A list does not grow for ever: it refuses runs while too many wait, and forgets the oldest that
 // are over, but never gives their numbers again. A submission that comes twice is one run.
-func TestTheListIsBounded(t *testing.T) {
+func TestTheServiceStateIsBounded(t *testing.T) {
 	w := newWorld(LocalName)
 	for i := range 2 * MaxQueuedRuns {
 		w.must(Command{Kind: CmdSubmit, Run: Run{Bundle: fmt.Sprint(i / 2)}})

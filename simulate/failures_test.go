@@ -41,9 +41,9 @@ func (o faultyWork) Work(ctx context.Context, r problem.Round, x, delta []float3
 	}
 }
 
-// A client that fails again and again is set aside and named, and the others go on without it,
-// under every policy. An interrupted run goes on as if it had not been.
-func TestTheRunGoesOnWithoutAClientThatFails(t *testing.T) {
+// A client that fails again and again is set aside and named, and the others continue without it,
+// under every policy. An interrupted run continues as if it had not been.
+func TestTheRunContinuesWithoutAClientThatFails(t *testing.T) {
 	damaged := errors.New("ValueError: scan 17 is damaged")
 	fails := func(client int, round uint64) error {
 		switch {

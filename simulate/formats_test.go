@@ -15,9 +15,9 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write testdata/*.checkpoint, which later builds must read")
 
-// A run that the first release began goes on by its rules. Its checkpoint is of version 180, and
+// A run that the first release began continues by its rules. Its checkpoint is of version 180, and
 // the digest is the one with which the first release ended the run.
-func TestGoesOnByTheRulesOfTheFirstRelease(t *testing.T) {
+func TestContinuesByTheRulesOfTheFirstRelease(t *testing.T) {
 	const digest = "4695e038fb4b201bcfb5b2258b8e6e92b7a098b1a6c70a3dd9e025aa536d9ee3"
 	cfg, err := config.Load("testdata/released/config.yaml", nil)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/suite"
 	"weir/fleet/speed"
+	"weir/internal/suite"
 	"weir/problem/learn/dataset"
 	"weir/problem/learn/network"
 )
@@ -58,7 +58,7 @@ type slowData struct {
 	rounds, until          float64
 }
 
-// accuracy trains with some of the clients at work for some seconds. It returns the accuracy on the
+// accuracy trains with some of the clients active for some seconds. It returns the accuracy on the
 // slow clients' labels and on the others, as the mean over the last tenth of the time.
 func (s slowData) accuracy(t *testing.T, name string, working int, seconds float64, policy ...string) (slow, others float64) {
 	t.Helper()

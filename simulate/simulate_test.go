@@ -16,9 +16,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 
-	"weir/internal/suite"
 	"weir/aggregate"
 	"weir/config"
+	"weir/internal/suite"
 	"weir/ledger"
 	"weir/record"
 )
@@ -217,8 +217,8 @@ func TestResumedRunIsTheSameRun(t *testing.T) {
 }
 
 // Checkpoints change nothing of the run that writes them. A run that was killed after one, or that
-// has ended, goes on as if it had not.
-func TestCheckpointsOfARunThatGoesOn_Long(t *testing.T) {
+// has ended, continues as if it had not.
+func TestCheckpointsOfARunThatContinues_Long(t *testing.T) {
 	suite.Long(t)
 	for _, policy := range slices.Concat(policies, informed, spilled) {
 		t.Run(policy[0], func(t *testing.T) {
@@ -259,9 +259,9 @@ func TestCheckpointsOfARunThatGoesOn_Long(t *testing.T) {
 	}
 }
 
-// A run that goes on to another target counts the evaluations that it had before. It may have been
+// A run that continues to another target counts the evaluations that it had before. It may have been
 // too short for a checkpoint.
-func TestGoesOnToAnotherTarget(t *testing.T) {
+func TestContinuesToAnotherTarget(t *testing.T) {
 	for _, every := range []int{0, 37} {
 		opt := Options{Rows: &rows{}, Checkpoint: filepath.Join(t.TempDir(), "checkpoint.bin"), eventsPerCheckpoint: every}
 		first := load(t, "small.yaml", "evaluate.every=1", "stop={versions: 10, target: {metric: loss, value: 0.001}}")
@@ -359,7 +359,7 @@ func TestResumeWithoutACheckpoint(t *testing.T) {
 	}
 }
 
-// The summary and the rows tell the same story.
+// The summary and the rows agree.
 func TestRecordAddsUp(t *testing.T) {
 	for _, policy := range slices.Concat(policies, informed) {
 		t.Run(policy[0], func(t *testing.T) {

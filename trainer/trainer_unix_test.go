@@ -118,7 +118,7 @@ func TestRoundsAreRepeated(t *testing.T) {
 	}
 }
 
-// An isolated client has a process that goes on from round to round, and begins anew after a crash.
+// An isolated client has a process that continues from round to round, and begins anew after a crash.
 func TestIsolate(t *testing.T) {
 	p := must(t, Config{Isolate: true, Retries: 1}, "counts", filepath.Join(t.TempDir(), "mark"))
 	if n := len(p.sessions); n != 1 || p.Rounds != 3 {
@@ -309,7 +309,7 @@ func TestCancelledRoundHangs(t *testing.T) {
 }
 
 // Close ends a process in the middle of a round.
-func TestCloseAtWork(t *testing.T) {
+func TestCloseWhileActive(t *testing.T) {
 	p := must(t, Config{Processes: 2}, "hangs", filepath.Join(t.TempDir(), "mark"))
 	failed := make(chan error)
 	go func() {

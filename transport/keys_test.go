@@ -231,7 +231,7 @@ func TestStrangers(t *testing.T) {
 }
 
 // A worker that is started while it is banned logs that, and connects when the ban ends.
-func TestABarredWorkerRetries(t *testing.T) {
+func TestABannedWorkerRetries(t *testing.T) {
 	c, folder := guarded(t, 1)
 	s := start(t, ServerConfig{Cluster: c, Node: "node-1", Keys: folder("node-1"), Log: zap.NewNop()})
 	s.Ban("alice", 500*time.Millisecond)

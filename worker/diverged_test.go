@@ -15,7 +15,7 @@ import (
 	"weir/problem"
 )
 
-// A loss or an update that is no number is refused, and its client goes on; one that comes to none
+// A loss or an update that is no number is refused, and its client continues; one that comes to none
 // again and again is set aside until its worker is started again.
 func TestDiverged(t *testing.T) {
 	for name, spoil := range map[string]func(report *problem.Report, delta []float64){
@@ -49,7 +49,7 @@ func TestDiverged(t *testing.T) {
 	}
 }
 
-// The others of a worker go on without a client that is set aside, also in rounds, and nobody waits
+// The others of a worker continue without a client that is set aside, also in rounds, and nobody waits
 // for it.
 func TestOneDiverges(t *testing.T) {
 	inRun(t, func(c *config.Config) { c.Aggregate.Policy = aggregate.FedAvg{} }, func(t *testing.T, r *testCluster) {
@@ -70,7 +70,7 @@ func TestOneDiverges(t *testing.T) {
 }
 
 // A finite update whose square is infinite in the run's arithmetic is no number either: its round
-// is refused, and the worker goes on.
+// is refused, and the worker continues.
 func TestAnUpdateThatOverflowsIsVoid(t *testing.T) {
 	codec, err := compress.NewCodec[float32](compress.DefaultConfig(), 3, 1)
 	if err != nil {
@@ -86,7 +86,7 @@ func TestAnUpdateThatOverflowsIsVoid(t *testing.T) {
 	}
 }
 
-// Whatever does not overflow can be encoded, under every rule and however the client goes on.
+// Whatever does not overflow can be encoded, under every rule and however the client continues.
 func TestWhatDoesNotOverflowIsEncoded(t *testing.T) {
 	for name, rule := range rules {
 		for _, growth := range []float32{1, 1.5, 10} {

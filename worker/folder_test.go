@@ -13,7 +13,7 @@ import (
 )
 
 // A worker is killed after each step, in its first round and in a later one. Started again with its
-// folder it goes on: no round is left out, none is decoded twice, and a round that was published
+// folder it continues: no round is left out, none is decoded twice, and a round that was published
 // once is never published in other bytes.
 func TestKilledAfterAnyStep(t *testing.T) {
 	names := []string{

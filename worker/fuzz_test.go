@@ -18,7 +18,7 @@ import (
 )
 
 // FuzzState reads client files with a checksum that is right. One that is taken is written again in
-// the same bytes, and its client can go on.
+// the same bytes, and its client can continue.
 func FuzzState(f *testing.F) {
 	const dim = 7
 	type kind struct {

@@ -11,7 +11,7 @@ import (
 
 // Hellos that follow each other name every client once, each as many as an answer has room for. A
 // leader of the first release is told of all clients at once.
-func TestHellosNameEveryClient(t *testing.T) {
+func TestHeartbeatsNameEveryClient(t *testing.T) {
 	cfg := testConfig(t, func(c *config.Config) { c.Clients.Count = 2*protocol.MaxClients + 1 })
 	own := Config{Name: "w", Dir: t.TempDir(), Run: cfg, Subjects: transport.NewSubjects(cfg.Name), Cores: 1, Log: logger(t)}
 	for i := range cfg.Clients.Count {

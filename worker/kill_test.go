@@ -174,7 +174,7 @@ func (k *killTest) launch(args ...string) {
 	k.t.Cleanup(func() { _ = up.Process.Kill() }) // it may have ended
 }
 
-// restart kills everything at once, and goes on with what is on disk.
+// restart kills everything at once, and continues with what is on disk.
 func (k *killTest) restart() {
 	before := k.status().Version
 	if err := k.up.Process.Kill(); err != nil { // its children die with it

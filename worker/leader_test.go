@@ -27,7 +27,7 @@ type fakeLeader struct {
 	random   *rand.Rand
 	lease    time.Duration
 	damaged  float64 // share of the updates that verification finds damaged
-	lastBeat bool    // whether the run's end is told by beats; else only by answers to hello
+	lastBeat bool    // whether the run's end is told by the leader's heartbeats; else only by replies to heartbeats
 
 	work chan func() // all that follows belongs to the goroutine that runs these
 	done chan struct{}
@@ -47,8 +47,8 @@ type fakeLeader struct {
 	clients []*clientState
 	started bool
 
-	mute     bool             // whether no frame is acknowledged, and nothing told unasked but beats
-	refusal  string           // the answer to every hello
+	mute     bool             // whether no frame is acknowledged, and nothing told unasked but the leader's heartbeats
+	refusal  string           // the answer to every heartbeat
 	taken    string           // the same, of another process in the worker's place
 	hellos   []protocol.Hello // with Held or Config
 	heldAt   map[uint32]map[uint64]time.Duration

@@ -94,7 +94,7 @@ func (a *asked) Request(ctx context.Context, subject string, data []byte) ([]byt
 	return a.Conn.Request(ctx, subject, data)
 }
 
-// With a connection for updates they all go over it and nothing else does, so that no hello waits
+// With a connection for updates they all go over it and nothing else does, so that no heartbeat waits
 // behind them.
 func TestUpdatesOnTheirOwnConnection(t *testing.T) {
 	inRun(t, alone, func(t *testing.T, r *testCluster) {
@@ -121,7 +121,7 @@ func TestUpdatesOnTheirOwnConnection(t *testing.T) {
 	})
 }
 
-// With a pipeline compute goes on while updates travel, and waits only when it is the faster of the
+// With a pipeline compute continues while updates travel, and waits only when it is the faster of the
 // two.
 func TestPipelineOverlaps(t *testing.T) {
 	for _, c := range []struct {
@@ -158,7 +158,7 @@ func TestPipelineOverlaps(t *testing.T) {
 }
 
 // A client that works ahead begins from the version before the last, however short its rounds are:
-// it hears of a new one with the news of its own updates, not only from a beat.
+// it hears of a new one with the notifications of its own updates, not only from a heartbeat.
 func TestPipelineFollowsVersions(t *testing.T) {
 	set := func(cfg *config.Config) {
 		alone(cfg)

@@ -11,7 +11,7 @@ import (
 	"weir/internal/supervise"
 )
 
-// A run ends with the majority of its nodes: one that is given up or does not come to the end is
+// A run ends with the majority of its nodes: one that has timed out or does not come to the end is
 // told, and no more.
 func TestUpEndsWithTheMajority(t *testing.T) {
 	broken := fmt.Errorf("node-2 %w", supervise.ErrCrashLoop)

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// alone starts raft on a node of a network, with a log that goes on with later entries.
+// alone starts raft on a node of a network, with a log that continues with later entries.
 func alone(t *testing.T, node *MemoryEndpoint, members []raft.Server, later ...*raft.Log) (*raft.Raft, *raft.InmemStore) {
 	t.Helper()
 	e := &electionFilter{Network: node, rpcs: make(chan raft.RPC), stop: make(chan struct{}), rivalCandidates: newRivalTracker(0)}

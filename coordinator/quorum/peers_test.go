@@ -63,7 +63,7 @@ func TestUnlistedNode(t *testing.T) {
 }
 
 // A question for a vote gets past every idle connection that the other end has closed, and does not
-// go on where nobody listens.
+// continue where nobody listens.
 func TestPastClosedConnections(t *testing.T) {
 	for name, c := range map[string]struct {
 		fails []error // the first calls

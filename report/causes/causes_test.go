@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/suite"
 	"weir/config"
+	"weir/internal/suite"
 	"weir/record"
 	"weir/simulate"
 )
@@ -43,7 +43,7 @@ func simulated(t *testing.T, sets ...string) *Analysis {
 	return Analyse(&record.Loaded{Commits: all.versions, Updates: all.updates, Settings: settings})
 }
 
-// policies are all ways to close a window, with few and with all clients at work.
+// policies are all ways to close a window, with few and with all clients active.
 var policies = map[string][]string{
 	"default":      {"clients.concurrency=10"},
 	"memory":       {"clients.concurrency=10", "aggregate.kind=fedbuff", "aggregate.memory=mean"},

@@ -55,7 +55,7 @@ func TestReadText(t *testing.T) {
 		{set.Train, 0, []float32{newline, newline, newline}, a},
 		{set.Train, 2, []float32{newline, a, b}, a},
 		{set.Train, 39, []float32{a, b, a}, newline},
-		{set.Train, 1080, []float32{newline, newline, newline}, c}, // Bob does not go on where Ann ends
+		{set.Train, 1080, []float32{newline, newline, newline}, c}, // Bob does not continue where Ann ends
 		{set.Test, 0, []float32{b, a, newline}, a},                 // what comes before may be training text
 	} {
 		test.samples.Read(x, test.sample)
