@@ -34,7 +34,7 @@ var others = []other{
 	{`podman build .*|python scripts/flower/.*`, "TestDownloads_Full", "in the full tier"},
 	{`python scripts/torchft/.*|weir \w+ examples/gpt-shakespeare/(sites|overlap)\.yaml.*`, "TestTorchftComparison_Full", "in the full tier"},
 	{`pip install .*|pytest`, "step python", "the packages are kept"},
-	{`weir bench trainer .*`, "test_rounds_of_torch_trainers", "with a small model"},
+	{`weir bench trainer .*`, "test_rounds_of_torch_trainers", "in the full tier, with a small model"},
 	{`(sudo -u weir )?weir data get .*`, "TestScripts", "without a network"},
 	{`weir sim own\.yaml .*npz:own.npz .*`, "test_page", "with the page's Python"},
 	{`python scripts/finetunebench/.*`, "step lint", "which lints and type-checks it: the comparison takes six minutes"},

@@ -13,7 +13,7 @@ from weir.running import binary
 
 HERE = Path(__file__).parent
 os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"  # python in the configs
-os.environ["PYTHONPATH"] = str(HERE.parent / "python")
+os.environ["PYTHONPATH"] = f"{HERE.parent}/python:{HERE.parent}/python/tests/startup"
 
 
 @pytest.fixture

@@ -11,7 +11,9 @@ from pathlib import Path
 
 import pytest
 
-os.environ["PYTHONPATH"] = str(Path(__file__).parents[1])  # for trainers that tests start
+os.environ["PYTHONPATH"] = os.pathsep.join(  # for trainers that tests start
+    [str(Path(__file__).parents[1]), str(Path(__file__).parent / "startup")]
+)
 sys.path[:0] = [str(Path(__file__).parent), str(Path(__file__).parent / "trainers")]
 
 from host import Host

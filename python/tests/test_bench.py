@@ -5,10 +5,12 @@ import subprocess
 import sys
 
 import pytest
+from tiers import full
 
 from weir.running import binary
 
 
+@full
 def test_rounds_of_torch_trainers():
     pytest.importorskip("torch")
     try:

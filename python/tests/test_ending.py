@@ -8,7 +8,7 @@ import pytest
 torch = pytest.importorskip("torch")
 
 from sites import SCRIPTS, run_weir
-from tiers import full
+from tiers import IS_FULL, full
 
 import weir
 from weir._script.stages040 import is_repeated
@@ -42,14 +42,15 @@ def require_final_model(folder, record, clients=(0, 1)):
 
 
 @pytest.mark.parametrize(
-    "command, change", [("sim", "local.overlap=2"), ("up", "local.pipeline=1")]
+    "command, change",
+    [("sim", "local.overlap=2"), pytest.param("up", "local.pipeline=1", marks=full)],
 )
 def test_steps_after_the_run_are_undone(tmp_path, command, change):
     record, _ = train(tmp_path, "ends.py", change, "aggregate.kind=fedavg", command=command)
     require_final_model(tmp_path, record)
 
 
-@pytest.mark.parametrize("command", ["sim", "up"])
+@pytest.mark.parametrize("command", ["sim", pytest.param("up", marks=full)])
 def test_scripts_keep_their_own_length(tmp_path, command):
     record, _ = train(tmp_path, command=command, lengths=[8, 18])
     require_final_model(tmp_path, record)
@@ -58,13 +59,14 @@ def test_scripts_keep_their_own_length(tmp_path, command):
     assert record.summary["stopped_by"] == "finished"
 
 
+@full
 def test_a_script_without_finish_is_warned_and_not_restarted(tmp_path):
     record, said = train(tmp_path, kind="forgets", lengths=[6, 9])
     assert "call run.finish() after the training loop" in said
     assert record.updates()["steps"].sum() == 15
 
 
-@pytest.mark.parametrize("cause", ["exit", "signal"])
+@pytest.mark.parametrize("cause", ["exit", pytest.param("signal", marks=full)])
 def test_a_script_that_is_interrupted_is_started_again(tmp_path, cause):
     changes = ["aggregate.kind=fedavg", "stop.versions=5"]
     watches = {"lengths": [99, 99]} if cause == "signal" else {}
@@ -88,14 +90,15 @@ def test_a_terminated_script_is_named(tmp_path):
 
 def test_master_weights_and_wrappers_change_nothing(tmp_path):
     models = []
-    for kind in "plain", "master", "wrapped":
+    for kind in ["plain", "master"] + ["wrapped"] * IS_FULL:
         record, said = train(tmp_path / kind, "ends.py", "aggregate.kind=fedavg", kind=kind)
         assert "overwritten" not in said and "frozen parameters" not in said
         models.append(record.state_dict())
     torch.testing.assert_close(models[1], models[0])
-    assert models[2].keys() == models[0].keys()
-    for name in models[0]:  # recomputing a layer updates its statistics twice
-        assert "running" in name or torch.equal(models[2][name], models[0][name])
+    for wrapped in models[2:]:
+        assert wrapped.keys() == models[0].keys()
+        for name in models[0]:  # recomputing a layer updates its statistics twice
+            assert "running" in name or torch.equal(wrapped[name], models[0][name])
 
 
 def test_state_that_is_not_shared_is_named(tmp_path):
@@ -105,7 +108,7 @@ def test_state_that_is_not_shared_is_named(tmp_path):
     assert "HiddenSGD has overwritten the global model" in said
 
 
-@pytest.mark.parametrize("lora", [False, True])
+@pytest.mark.parametrize("lora", [pytest.param(False, marks=full), True])
 def test_hugging_face_saves_and_exports_the_final_model(tmp_path, lora):
     peft, transformers = pytest.importorskip("peft"), pytest.importorskip("transformers")
     from ends_hf import WORDS, make_base, make_texts
@@ -154,6 +157,7 @@ def test_a_stage_after_the_end_fails_the_run(tmp_path, command):
     assert record.versions()["val_loss"][-1] < record.versions()["val_loss"][0]
 
 
+@full
 def test_lightning_validates_and_saves_the_final_model(tmp_path):
     pytest.importorskip("lightning")
     from ends_lightning import VALIDATION, Regression

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from tiers import IS_FULL
+from tiers import IS_FULL, full
 
 pytest.importorskip("torch")
 
@@ -62,6 +62,7 @@ def test_clients_agree(sim, tmp_path):
         assert f"client {client} has made 20 steps" in log
 
 
+@full
 def test_clients_evaluate(sim, tmp_path):
     ended = sim("evaluate.by=clients", "stop.versions=2")
     assert ended.returncode == 0, ended.stderr
@@ -69,6 +70,7 @@ def test_clients_evaluate(sim, tmp_path):
     assert len(loss) == 3 and np.allclose(loss[1:] / loss[:-1], 0.8**8)
 
 
+@full
 def test_pipeline(sim, tmp_path):
     ended = sim("local.pipeline=1", "problem.args={every: 2}")
     assert ended.returncode == 0, ended.stderr
@@ -79,6 +81,7 @@ def test_pipeline(sim, tmp_path):
     "libraries, script",
     [(["transformers", "accelerate"], "joins_hf.py"), (["lightning"], "joins_lightning.py")],
 )
+@full
 def test_callbacks(sim, tmp_path, libraries, script):
     for library in libraries:
         if not importlib.util.find_spec(library):
@@ -105,14 +108,7 @@ SETTINGS = {
     "lightning in mixed precision": 16,
     "lightning by hand": 16,
 }
-QUICK = {
-    "hf finds its batch size",
-    "lightning with two optimisers",
-    "hf as it is",
-    "hf accumulates",
-    "lightning accumulates",
-    "lightning in mixed precision",
-}
+QUICK = {"hf accumulates", "lightning with two optimisers"}
 
 
 @pytest.mark.parametrize("setting", SETTINGS)
@@ -169,7 +165,9 @@ def test_crash_begins_the_loop_anew(sim, tmp_path):
     [
         # Only client 1 fails, and only once: its loop begins anew.
         ("problem.args={mishap: error}", "KeyError: 'no luck'", 0),
-        ("problem.args={mishap: end}", "the script has ended before the run", 0),
+        pytest.param(
+            "problem.args={mishap: end}", "the script has ended before the run", 0, marks=full
+        ),
         ("problem.isolate=false", "set problem.isolate: true", 1),
     ],
 )

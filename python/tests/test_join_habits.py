@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from tiers import full
 
 torch = pytest.importorskip("torch")
 
@@ -65,12 +66,12 @@ local: {{lr: 0.1, {local}}}
 @pytest.mark.parametrize(
     "habit, steps, halves",
     [
-        ("casts", 2, None),
-        ("assigns", 3, None),
+        pytest.param("casts", 2, None, marks=full),
+        pytest.param("assigns", 3, None, marks=full),
         ("copies", 2, None),
         ("gan", 1, None),
         ("decays", 2, "optimizer"),
-        ("sets its rate", 2, "local"),
+        pytest.param("sets its rate", 2, "local", marks=full),
     ],
 )
 def test_habits(tmp_path, habit, steps, halves):

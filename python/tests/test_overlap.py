@@ -83,6 +83,7 @@ def test_restarts_repeat_the_overlapped_steps(run, tmp_path):
         assert "has seen the end" in (tmp_path / f"run/trainers/{client}.log").read_text()
 
 
+@full
 def test_cluster_with_steps_by_speed(run, tmp_path):
     changes = ["local={steps_by_speed: 6, overlap: 3}", "clients={durations: [0.2, 0.4]}"]
     ended = run(*changes, verb=("up", "--coordinators=1"))

@@ -51,7 +51,7 @@ def two_ranks(kind):
     "kind, other_sites, crash",
     [
         ("fsdp", 0, 7),
-        ("hf", 0, None),
+        pytest.param("hf", 0, None, marks=full),
         ("lightning", 0, None),
         *(pytest.param(kind, 1, 7, marks=full) for kind in KINDS),
     ],
@@ -70,8 +70,8 @@ def test_simulation(tmp_path, kind, other_sites, crash):
     "kind, args",
     [
         ("ddp", {"second_device": True}),
-        ("fsdp", {"second_device": True, "length": 4 * STEPS}),
-        ("zero", {"crash": 7}),
+        pytest.param("fsdp", {"second_device": True, "length": 4 * STEPS}, marks=full),
+        pytest.param("zero", {"crash": 7}, marks=full),
     ],
 )
 def test_every_rank_saves_the_final_model(tmp_path, kind, args):

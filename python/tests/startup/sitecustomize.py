@@ -1,0 +1,9 @@
+"""Runs first in every Python process that a test starts.
+
+Garbage collections take a quarter of the time of importing torch, and that import is most of a
+test's time.
+"""
+
+import gc
+
+gc.set_threshold(200_000)
