@@ -44,7 +44,7 @@ var others = []other{
 	{`(sudo |systemctl |tar .* /var/lib/weir/).*`, "scripts/testdata/systemd.sh", "on a machine of its own"},
 	{`.*kubectl .*|cp -r scripts/kubernetes .*`, "TestKustomizations", "makes the objects, and has no cluster for them"},
 	{`python data\.py .*|weir sim cifar10\.yaml|python plain\.py .*`, "test_same_model_as_plain_torch", "with random images"},
-	{`weir sweep personal\.yaml .*`, "test_personal_models_are_ahead", "with fewer images"},
+	{`weir sweep personal\.yaml .*`, "test_personal_models_are_ahead", "in the full tier, with fewer images"},
 	{`.*pip download .*|weir sim examples/lora/.*`, "test_only_adapters_travel", "the packages are kept"},
 	{`python -c 'import weir; .*`, "test_mlflow", "reads what was exported"},
 	{`python -m weir\.devices .*|weir sim .*=phones\.yaml`, "test_a_run_on_the_devices", "with two devices"},

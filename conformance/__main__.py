@@ -1,4 +1,4 @@
-"""Runs the conformance suite: by default the cells in which any two values meet."""
+"""Runs the conformance suite: by default cells in which every value meets every API."""
 
 from __future__ import annotations
 
@@ -31,6 +31,7 @@ def parse_arguments() -> argparse.Namespace:
         f"ending/{'/'.join(EndingCell._fields).upper()}, or a pattern such as 'gan/*/join/*'",
     )
     parser.add_argument("--all", action="store_true", help="run the full matrix")
+    parser.add_argument("--pairs", action="store_true", help="run cells for all pairs of values")
     parser.add_argument("--seed", type=int, default=1, help="of the choice of cells (default: 1)")
     jobs = 2 * (os.cpu_count() or 1)  # a cluster waits for much of its time
     parser.add_argument("--jobs", type=int, default=jobs, help="cells at a time")
@@ -45,9 +46,10 @@ def select_cells(arguments: argparse.Namespace) -> list[Cell | EndingCell]:
     named |= {name: Cell.parse(name) for name in arguments.cells if matrix.is_valid(name)}
     if arguments.cells and all(name in named for name in arguments.cells):
         return list(dict.fromkeys(named[name] for name in arguments.cells))
+    sample = matrix.pairwise_cells if arguments.pairs else matrix.short_cells
     cells: list[Cell | EndingCell] = [
         *(endings.all_cells if arguments.all else endings.short_cells)(),
-        *(matrix.all_cells if arguments.all else matrix.pairwise_cells)(arguments.seed),
+        *(matrix.all_cells if arguments.all else sample)(arguments.seed),
     ]
     selected: list[Cell | EndingCell] = []
     for name in arguments.cells:

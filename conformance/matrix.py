@@ -197,6 +197,22 @@ def pairwise_cells(seed: int) -> list[Cell]:
     return sorted(chosen)
 
 
+def short_cells(seed: int) -> list[Cell]:
+    """Returns pairwise cells in which every value meets every API, and each model the loop."""
+
+    def list_checks(cell: Cell) -> set[tuple[Any, ...]]:
+        pairs = {pair for pair in _pairs(cell) if (2, cell.api) in pair}
+        is_compared = cell.is_plain_fedavg and not cell.refusal
+        return pairs | ({(cell.model,)} if is_compared else set())
+
+    pool, chosen = {cell: list_checks(cell) for cell in pairwise_cells(seed)}, []
+    while pool:
+        chosen.append(max(pool, key=lambda cell: len(pool[cell])))
+        gained = pool[chosen[-1]]
+        pool = {cell: new for cell, checks in pool.items() if (new := checks - gained)}
+    return sorted(chosen)
+
+
 def all_cells(seed: int) -> list[Cell]:
     """Returns the full matrix, which has three parts.
 

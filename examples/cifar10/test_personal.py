@@ -11,6 +11,7 @@ import data
 import personal
 
 
+@pytest.mark.skipif(os.environ.get("WEIR_TESTS") != "full", reason="set WEIR_TESTS=full")
 def test_personal_models_are_ahead(tmp_path: Path) -> None:
     archive = Path(os.environ.get("WEIR_DATA", "")) / "cifar10-jpeg/cifar10-jpeg.tar.gz"
     if not data.CACHE.exists():
