@@ -10,12 +10,14 @@ import (
 
 	"weir/aggregate"
 	"weir/config"
+	"weir/internal/suite"
 )
 
 // Every config and every run of an experiment is right, and its resolved form, a run's config.yaml,
 // loads to the same. Experiments say how updates weigh, so that another default changes none of
 // their published figures.
-func TestShippedConfigsAreRight(t *testing.T) {
+func TestShippedConfigsAreRight_Long(t *testing.T) {
+	suite.Long(t)
 	files, err := filepath.Glob("../configs/*.yaml")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no configs found: %v", err)

@@ -70,7 +70,8 @@ type openWards struct {
 }
 
 func (p openWards) Describe() *problem.Description {
-	return &problem.Description{WantsFinalModel: p.Rounds > 0, Dim: p.Dim, Samples: []int{100, 200, 300, 400, 500, 600}[:p.clients], Tensors: []problem.Tensor{
+	samples := []int{100, 200, 300, 400, 500, 600}[:p.clients]
+	return &problem.Description{WantsFinalModel: p.Rounds > 0, Dim: p.Dim, Samples: samples, Tensors: []problem.Tensor{
 		{Name: "w", Shape: []int{p.Dim - 2}},
 		{Name: "statistics", Shape: []int{2}, At: p.Dim - 2, Role: problem.Mean},
 	}}

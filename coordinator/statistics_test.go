@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/suite"
 	"weir/kind"
 	"weir/problem"
 	"weir/protocol"
@@ -75,7 +76,8 @@ evaluate: {every: 10}
 
 // A variance stays positive and ends among those of the clients. Simulator, resumed simulator and a
 // cluster whose leader dies have the same bits.
-func TestStatisticsInSimulatorAndCluster(t *testing.T) {
+func TestStatisticsInSimulatorAndCluster_Long(t *testing.T) {
+	suite.Long(t)
 	for _, c := range []struct {
 		sets  []string
 		exact bool // the cluster repeats the simulator; with a pipeline it starts from other versions

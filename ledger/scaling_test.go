@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/ledger"
 )
 
@@ -39,7 +40,8 @@ func (o clipOracle) factor(client uint32, change []float64) float64 {
 //   - the factors are those of the formula, up to the precision of the median;
 //   - the statistics follow their formula, stay near the honest values, and no variance is negative;
 //   - a machine that is restored, or gets sums in place of updates, has the same bits.
-func TestClipBoundsParametersAndStatistics(t *testing.T) {
+func TestClipBoundsParametersAndStatistics_Long(t *testing.T) {
+	suite.Long(t)
 	forgeries := map[string]func(statistics []float32){
 		"huge":     func(y []float32) { y[0], y[statDead+1] = 1e18, -1e18 },
 		"negative": func(y []float32) { y[statDead] = -0.5 }, // short enough to pass the clip

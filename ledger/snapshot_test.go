@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/aggregate"
+	"weir/internal/suite"
 	"weir/selection"
 	"weir/staleness"
 )
@@ -90,7 +91,8 @@ func anySelection(t *rapid.T) selection.Config {
 }
 
 // A replica that starts from a snapshot decides like the one that took it, whatever happens next.
-func TestReplicaFromSnapshotDecidesTheSame(t *testing.T) {
+func TestReplicaFromSnapshotDecidesTheSame_Long(t *testing.T) {
+	suite.Long(t)
 	rapid.Check(t, func(t *rapid.T) {
 		config := anyConfig(t)
 		one, err := New(config)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"weir/internal/suite"
 	"weir/vec"
 )
 
@@ -37,7 +38,8 @@ func TestFirstDrawsGolden(t *testing.T) {
 
 // Over 10^7 draws the variance has a standard error of 0.045%. The histogram, out to 4.5 deviations,
 // is compared with the normal distribution by a chi-squared test with 72 degrees of freedom.
-func TestDrawsAreStandardNormal(t *testing.T) {
+func TestDrawsAreStandardNormal_Long(t *testing.T) {
+	suite.Long(t)
 	const n, binsPerSigma, outerBin = 10_000_000, 8, 36
 	key := SimulationKey(1)
 	stream := key.newStream(1, 0)

@@ -66,7 +66,7 @@ func TestPagesInABrowser(t *testing.T) {
 	b := headless.Open(t)
 	dir := t.TempDir()
 	for name, runs := range samplePages(t) {
-		if !suite.ShouldRun(t, name == "fedfix" || name == "seeds") {
+		if !suite.ShouldRun(t, name == "seeds") {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

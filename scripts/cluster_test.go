@@ -29,10 +29,11 @@ func pathWithWeir(t *testing.T) string {
 	return "PATH=" + bin + ":" + filepath.Dir(binary(t)) + ":" + os.Getenv("PATH")
 }
 
-// TestClusterDryRun expects every command that would run, as a person would read it. What the hosts
+// TestClusterDryRun_Long expects every command that would run, as a person would read it. What the hosts
 // file says is one word on the machine, whatever is in it: the shell there must see no command in
 // it.
-func TestClusterDryRun(t *testing.T) {
+func TestClusterDryRun_Long(t *testing.T) {
+	suite.Long(t)
 	b := newBash(t, "cluster", "WEIR=/opt/weir", pathWithWeir(t))
 	hosts, err := os.ReadFile("testdata/hosts")
 	if err != nil {
@@ -85,8 +86,9 @@ func TestClusterDryRun(t *testing.T) {
 	}
 }
 
-// TestClusterBuilds expects the binary built where none is given, and nothing left of it.
-func TestClusterBuilds(t *testing.T) {
+// TestClusterBuilds_Long expects the binary built where none is given, and nothing left of it.
+func TestClusterBuilds_Long(t *testing.T) {
+	suite.Long(t)
 	temporary := t.TempDir()
 	b := newBash(t, "cluster", "WEIR=", "TMPDIR="+temporary, pathWithWeir(t))
 	b.write(t, "hosts", "coordinator node-1 h1 --set clients.count=4\n") // the config alone does not match the cluster file
@@ -178,8 +180,9 @@ func TestCluster_Long(t *testing.T) {
 	}
 }
 
-// TestClusterStartFails expects a failure, with the reason, when the processes end at once.
-func TestClusterStartFails(t *testing.T) {
+// TestClusterStartFails_Long expects a failure, with the reason, when the processes end at once.
+func TestClusterStartFails_Long(t *testing.T) {
+	suite.Long(t)
 	b := newBash(t, "cluster", "WEIR=./weir", "MACHINES="+t.TempDir(), pathWithWeir(t))
 	b.write(t, "weir", "#!/bin/sh\necho address already in use\nexit 1\n")
 	b.write(t, "hosts", "coordinator node-1 h1\n")
@@ -266,7 +269,8 @@ func (b bash) requireFiles(t *testing.T, want map[string]string) {
 }
 
 // start replaces what the config names and what it has written itself, and loses no other file.
-func TestClusterKeepsAMachinesOwnFiles(t *testing.T) {
+func TestClusterKeepsAMachinesOwnFiles_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	project, machine, start := newCopyingCluster(t, "{count: 4, own_data: true}")
 	for _, name := range []string{"train.py", "my lib/net.py", "edited.py", "settings.py", "data/train.csv", "sample.csv"} {
@@ -295,7 +299,8 @@ func TestClusterKeepsAMachinesOwnFiles(t *testing.T) {
 }
 
 // Release 0.4.0 copied the whole project, and kept no list.
-func TestClusterUpdatesTheFilesOfRelease040(t *testing.T) {
+func TestClusterUpdatesTheFilesOfRelease040_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	project, machine, start := newCopyingCluster(t, "{count: 4}")
 	project.write(t, "train.py", "")

@@ -7,11 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"weir/internal/suite"
 )
 
-// TestLab runs three nodes and two workers, each on a host of its own, unplugs a node, plugs it in
+// TestLab_Long runs three nodes and two workers, each on a host of its own, unplugs a node, plugs it in
 // again, and expects the same record of all.
-func TestLab(t *testing.T) {
+func TestLab_Long(t *testing.T) {
+	suite.Long(t)
 	if os.Getuid() != 0 {
 		t.Skip("the lab needs root")
 	}
@@ -75,7 +78,8 @@ stop: {versions: 40}
 	}
 }
 
-func TestLabRefuses(t *testing.T) {
+func TestLabRefuses_Long(t *testing.T) {
+	suite.Long(t)
 	b := newBash(t, "lab")
 	b.refuse(t, "usage: scripts/lab")
 	b.refuse(t, "unknown command begin", "begin")

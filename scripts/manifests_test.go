@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"weir/config"
+	"weir/internal/suite"
 )
 
 // knowsFlags wants every flag in args to be one that the command has.
@@ -255,9 +256,10 @@ func wantContainer(t *testing.T, role string, o object, pods []string, id string
 	}
 }
 
-// TestKustomizations wants the commands of docs/containers.md to make objects that Kubernetes accepts,
+// TestKustomizations_Long wants the commands of docs/containers.md to make objects that Kubernetes accepts,
 // with each component.
-func TestKustomizations(t *testing.T) {
+func TestKustomizations_Long(t *testing.T) {
+	suite.Long(t)
 	if _, err := exec.LookPath("kubectl"); err != nil {
 		t.Skip("no kubectl here")
 	}

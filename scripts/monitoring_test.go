@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v4"
+
+	"weir/internal/suite"
 )
 
 // knowsMetrics wants every metric of weir's in an expression to be one of docs/metrics.md, which a
@@ -59,7 +61,8 @@ func TestAlertRules(t *testing.T) {
 }
 
 // The alerts fire when something is wrong, and not when all is well.
-func TestAlertsFire(t *testing.T) {
+func TestAlertsFire_Long(t *testing.T) {
+	suite.Long(t)
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("no promtool, which comes with Debian's package prometheus")

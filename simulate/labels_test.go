@@ -20,11 +20,11 @@ import (
 // Speeds that go with the data: the slower half of the clients holds labels 0 to 4, and nobody else
 // has them. With an update memory the model knows them as well as with FedAvg.
 //
-// WEIR_SEEDS=5 with WEIR_DATA runs the comparison on Fashion-MNIST.
+// With WEIR_DATA, the full form runs the comparison on Fashion-MNIST.
 func TestMemoryHearsSlowClients_Long(t *testing.T) {
 	suite.Long(t)
 	s := slowData{data: "synthetic", clients: 40, hidden: 32, seeds: 2, rounds: 600, until: 60}
-	if n, err := strconv.Atoi(os.Getenv("WEIR_SEEDS")); err == nil && os.Getenv("WEIR_DATA") != "" {
+	if n := suite.Repeats(5, 5); suite.IsFull() && os.Getenv("WEIR_DATA") != "" {
 		s = slowData{data: "fashion-mnist", clients: 100, hidden: 128, seeds: n, rounds: 500, until: 40}
 	}
 	synchronous, _ := s.accuracy(t, "fedavg, ten at work", 10, s.rounds, "aggregate={kind: fedavg, weights: share}")

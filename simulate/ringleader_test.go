@@ -5,11 +5,10 @@ import (
 	"math"
 	"os"
 	"slices"
-	"strconv"
 	"testing"
 
-	"weir/internal/suite"
 	"weir/fleet"
+	"weir/internal/suite"
 	"weir/problem"
 	"weir/vec"
 )
@@ -19,12 +18,12 @@ import (
 // complexity. Its server holds two gradients of every client. An update memory takes no longer,
 // with two vectors in all and a fiftieth of the bytes.
 //
-// WEIR_SEEDS=30 with WEIR_DATA runs the comparison on Fashion-MNIST.
+// With WEIR_DATA, the full form runs the comparison on Fashion-MNIST.
 func TestMemoryIsAsFastAsRingleader_Long(t *testing.T) {
 	suite.Long(t)
 	sets, seeds, until, every, goal := []string{"clients={count: 20, concurrency: 20}", "problem.model.hidden=[16]"}, 5, 40, 1., .15
 	own, rate := "0.1", "0.05" // learning rates: the best of five each, on other seeds
-	if n, err := strconv.Atoi(os.Getenv("WEIR_SEEDS")); err == nil && os.Getenv("WEIR_DATA") != "" {
+	if n := suite.Repeats(30, 30); suite.IsFull() && os.Getenv("WEIR_DATA") != "" {
 		sets, seeds, until, every, goal = []string{
 			"clients={count: 100, concurrency: 100}",
 			"problem={dataset: fashion-mnist, model: {hidden: [32]}}",

@@ -346,7 +346,8 @@ func TestCheckpointWithAWrongBit(t *testing.T) {
 		if err := os.WriteFile(path, damaged, 0o666); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Run(t.Context(), cfg, Options{Checkpoint: path, Resume: true}); !strings.Contains(fmt.Sprint(err), "reading the checkpoint") {
+		_, err := Run(t.Context(), cfg, Options{Checkpoint: path, Resume: true})
+		if !strings.Contains(fmt.Sprint(err), "reading the checkpoint") {
 			t.Errorf("byte %d of %d: %v", at, len(whole), err)
 		}
 	}

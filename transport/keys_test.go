@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"weir/config"
+	"weir/internal/suite"
 	"weir/keys"
 	. "weir/transport"
 )
@@ -293,7 +294,8 @@ func TestStrangeServer(t *testing.T) {
 
 // Who is taken off the list of users is cut off while the server runs, and does not come back; the
 // others notice nothing.
-func TestRevoked(t *testing.T) {
+func TestRevoked_Long(t *testing.T) {
+	suite.Long(t)
 	c, folder := guarded(t, 2)
 	first := folder("node-1")
 	s := start(t, ServerConfig{Cluster: c, Node: "node-1", Keys: first, Log: zap.NewNop()})

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"weir/config"
+	"weir/internal/suite"
 	"weir/protocol"
 	. "weir/transport"
 )
@@ -181,7 +182,8 @@ func TestConnectionComesBack(t *testing.T) {
 }
 
 // To subscribe in the moment in which a connection is lost is no error: it comes back.
-func TestSubscribeWhileDisconnected(t *testing.T) {
+func TestSubscribeWhileDisconnected_Long(t *testing.T) {
+	suite.Long(t)
 	c := onLoopback(t, 2)
 	for _, n := range c.Nodes {
 		start(t, ServerConfig{Cluster: c, Node: n.ID, Log: zap.NewNop()})
@@ -239,7 +241,8 @@ func TestAwaitElsewhere(t *testing.T) {
 }
 
 // A server that falls silent, as one behind a cut cable, is left after some seconds for another.
-func TestServerFallsSilent(t *testing.T) {
+func TestServerFallsSilent_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	c := onLoopback(t, 2)
 	core, logged := observer.New(zap.InfoLevel)
