@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/suite"
 	"weir/internal/faketrainer"
+	"weir/internal/suite"
 	"weir/record"
 )
 

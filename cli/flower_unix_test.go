@@ -67,7 +67,7 @@ func TestFlowerAppSurvivesKillsOnAService_Full(t *testing.T) {
 	}
 	t.Logf("updates: %+v; accuracy %v; warnings: %q", s.Updates, s.Metrics["accuracy"].Final, s.Warnings)
 	finish := m.command("ada")
-	finish.Path, finish.Args = "/usr/bin/env", []string{"env", "python3", "-m", flower.FlowerPythonModule, "finish", "run"}
+	finish.Path, finish.Args = "/usr/bin/env", []string{"env", "python3", "-m", flower.PythonModule, "finish", "run"}
 	must(t, finish)
 	if saved, _ := filepath.Glob(filepath.Join(m.dir, "run", "*", "final_model.npy")); len(saved) != 1 {
 		t.Errorf("the app's code after training saved %v", saved)

@@ -66,8 +66,8 @@ func honest(t *testing.T, cfg config.Config) *beginning {
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
 	b := &beginning{end: end}
-	if _, err := simulate.Run(ctx, cfg, simulate.Options{Machine: problem.Machine{Data: suite.Data(t, "fashion-mnist")}, Rows: b}); err != nil &&
-		!errors.Is(err, context.Canceled) {
+	opt := simulate.Options{Machine: problem.Machine{Data: suite.Data(t, "fashion-mnist")}, Rows: b}
+	if _, err := simulate.Run(ctx, cfg, opt); err != nil && !errors.Is(err, context.Canceled) {
 		t.Fatal(cfg.Name, cfg.Seed, err)
 	}
 	return b

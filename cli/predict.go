@@ -222,7 +222,8 @@ func printWhatIf(term console.Terminal, f *report.Forecast) error {
 }
 
 func printRows(term console.Terminal, rows [][]string) error {
-	text := display.ChooseTableLayout(display.TerminalWidth(term.Out), display.FormatAligned(rows), display.FormatAligned(display.Transpose(rows)), display.FormatRowsAsLists(rows))
+	text := display.ChooseTableLayout(display.TerminalWidth(term.Out),
+		display.FormatAligned(rows), display.FormatAligned(display.Transpose(rows)), display.FormatRowsAsLists(rows))
 	_, err := fmt.Fprint(term.Out, text)
 	return err
 }

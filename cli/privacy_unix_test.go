@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/suite"
 	"weir/coordinator/web"
 	"weir/internal/faketrainer"
+	"weir/internal/suite"
 	"weir/record"
 )
 

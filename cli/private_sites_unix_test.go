@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/suite"
 	"weir/cli/internal/remote"
 	"weir/internal/faketrainer"
+	"weir/internal/suite"
 )
 
 func init() {

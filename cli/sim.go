@@ -55,7 +55,8 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	j.RerunCommand, j.DataFlag = display.FormatCommand("sim", cmp.Or(c.Config, filepath.Join(j.Dir, "config.yaml")), c.Set), c.formatDataFlag()
+	j.RerunCommand = display.FormatCommand("sim", cmp.Or(c.Config, filepath.Join(j.Dir, "config.yaml")), c.Set)
+	j.DataFlag = c.formatDataFlag()
 	printWarnings(term, j.Config)
 	p := display.NewProgress(term.Err, j.Config, c.Quiet)
 	p.PrintPolicy(j.Config)

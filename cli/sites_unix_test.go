@@ -19,9 +19,9 @@ import (
 	"github.com/nats-io/nats.go"
 	"go.uber.org/zap"
 
-	"weir/internal/suite"
 	"weir/config"
 	"weir/internal/faketrainer"
+	"weir/internal/suite"
 	"weir/keys"
 	"weir/service"
 	"weir/service/member"

@@ -117,7 +117,8 @@ func (c *submitCmd) submit(ctx context.Context, term console.Terminal) (string, 
 	} else if f.State == service.Queued && f.Waits != "" {
 		next = f.AppendStateDetail("waits")
 	}
-	_, err = fmt.Fprintln(term.Out, display.ReplaceUnprintable(fmt.Sprintf("%s  %s, %s: %s", f.Address(), cfg.Name, b.DescribeSize(), next)))
+	line := fmt.Sprintf("%s  %s, %s: %s", f.Address(), cfg.Name, b.DescribeSize(), next)
+	_, err = fmt.Fprintln(term.Out, display.ReplaceUnprintable(line))
 	return f.Address(), err
 }
 

@@ -96,7 +96,8 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 		}
 	}
 	for _, name := range s.Headlines() {
-		if c, each := s.ByClient[name]; each && (c.Deviation > 0 || !flower.IsApp(j.Config)) { // an app's central metrics count as client 0's
+		// A Flower app's central metrics count as client 0's.
+		if c, each := s.ByClient[name]; each && (c.Deviation > 0 || !flower.IsApp(j.Config)) {
 			fmt.Fprintf(out, "  %-19s worst %s, median %s, best %s, deviation %s\n", "by client",
 				console.FormatNumber(c.Worst), console.FormatNumber(c.Median),
 				console.FormatNumber(c.Best), console.FormatNumber(c.Deviation))

@@ -90,10 +90,11 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	p := display.NewProgress(term.Err, r.cfg, c.Quiet)
 	p.PrintPolicy(r.cfg)
 	server, err := flower.OpenServer(r.cfg, flower.Run{IsResumed: c.Resume != "", Print: p.PrintLine, Notify: p.PrintNotice})
-	defer server.Close()
 	if err != nil {
+		server.Close()
 		return err
 	}
+	defer server.Close()
 	if server != nil { // the nodes and workers inherit it
 		os.Setenv(flower.ServerVariable, server.Plan.Address) //nolint:errcheck // the name is valid
 	}

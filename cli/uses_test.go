@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/suite"
 	"weir/config"
+	"weir/internal/suite"
 	"weir/kind"
 )
 

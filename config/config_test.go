@@ -12,11 +12,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"weir/internal/suite"
 	"weir/aggregate"
 	"weir/compress"
 	"weir/fleet"
 	"weir/fleet/speed"
+	"weir/internal/suite"
 	"weir/kind"
 	"weir/outer"
 	"weir/problem/quadratic"

@@ -32,7 +32,8 @@ func TestFedBuffKeepsItsMeaning(t *testing.T) {
 		"fedbuff run of 0.3.0":   {storedBy(stated, ledger.RulesV4), false},
 	} {
 		cfg := loadText(t, "config.yaml", c.text)
-		for encoding, text := range map[string][]byte{"file": []byte(c.text), "YAML": cfg.YAML(), "Shared": cfg.Shared(), "Written": cfg.Written()} {
+		encodings := map[string][]byte{"file": []byte(c.text), "YAML": cfg.YAML(), "Shared": cfg.Shared(), "Written": cfg.Written()}
+		for encoding, text := range encodings {
 			if got := loadText(t, "config.yaml", string(text)).Ledger().IsAdaptive(); got != c.isAdaptive {
 				t.Errorf("%s as %s: adaptive is %t", name, encoding, got)
 			}

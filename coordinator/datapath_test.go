@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/suite"
 	"weir/compress"
+	"weir/internal/suite"
 	"weir/protocol"
 	"weir/transport"
 	"weir/transport/transporttest"

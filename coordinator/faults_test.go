@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/suite"
 	"weir/config"
+	"weir/internal/suite"
 )
 
 // lossyConfig is a run of quick clients in float64, that ends some time after everything has been

@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"weir/internal/suite"
 	"weir/config"
+	"weir/internal/suite"
 	"weir/transport"
 )
 

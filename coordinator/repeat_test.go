@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"weir/internal/suite"
 	"weir/config"
+	"weir/internal/suite"
 	"weir/measure"
 	"weir/record"
 	"weir/simulate"

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/suite"
 	"weir/coordinator/quorum"
+	"weir/internal/suite"
 	"weir/record"
 	"weir/report/causes"
 )

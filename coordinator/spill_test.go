@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/suite"
 	"weir/compress"
+	"weir/internal/suite"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/record"

@@ -280,7 +280,9 @@ func TestClusterKeepsAMachinesOwnFiles_Long(t *testing.T) {
 		machine.write(t, name, "own")
 	}
 	out := start()
-	for _, want := range []string{"h1 keeps its own settings.py", "h1 had another train.py", "stay here (--send-tables copies them): data/train.csv sample.csv"} {
+	for _, want := range []string{
+		"h1 keeps its own settings.py", "h1 had another train.py", "stay here (--send-tables copies them): data/train.csv sample.csv",
+	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("start does not say %q:\n%s", want, out)
 		}

@@ -33,7 +33,8 @@ func knowsFlags(t *testing.T, where, role string, args []string) {
 	}
 }
 
-func TestUnits(t *testing.T) {
+func TestUnits_Long(t *testing.T) {
+	suite.Long(t)
 	dir := t.TempDir()
 	for _, role := range []string{"coordinator", "worker"} {
 		name := "weir-" + role + "@.service"
@@ -146,9 +147,10 @@ func objects(t *testing.T, text []byte) map[string]object {
 	return found
 }
 
-// TestManifests wants the manifests to say what the cluster file beside them says: pods, names,
+// TestManifests_Long wants the manifests to say what the cluster file beside them says: pods, names,
 // ports and keys.
-func TestManifests(t *testing.T) {
+func TestManifests_Long(t *testing.T) {
+	suite.Long(t)
 	text, err := os.ReadFile("kubernetes/weir.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -312,7 +314,8 @@ func TestKustomizations_Long(t *testing.T) {
 
 // Every pod of a service has the command of TestFirstServerRejoinsAfterLosingItsFolder in cli, which
 // never creates a service, and needs no shell.
-func TestPodsOfAService(t *testing.T) {
+func TestPodsOfAService_Long(t *testing.T) {
+	suite.Long(t)
 	text, err := os.ReadFile("kubernetes/service/service.yaml")
 	if err != nil {
 		t.Fatal(err)

@@ -20,7 +20,8 @@ func TestClusterOverSSH_Full(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := newBash(t, "testdata/sshd.sh", "SSHD="+sshd, "WEIR="+binary(t), "PYTHON="+python, "PYTHONPATH="+filepath.Join(repository, "python"))
+	b := newBash(t, "testdata/sshd.sh", "SSHD="+sshd, "WEIR="+binary(t), "PYTHON="+python,
+		"PYTHONPATH="+filepath.Join(repository, "python"))
 	script := b.script
 	b.script = "unshare"
 	t.Log(b.run(t, "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "timeout", "1500", script))

@@ -7,11 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"weir/internal/suite"
 )
 
-// TestSweepJobs runs the command of every pod, and expects the table of a plain sweep from the runs
+// TestSweepJobs_Long runs the command of every pod, and expects the table of a plain sweep from the runs
 // of the shards alone.
-func TestSweepJobs(t *testing.T) {
+func TestSweepJobs_Long(t *testing.T) {
+	suite.Long(t)
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("kubernetes/sweep")); err != nil {
 		t.Fatal(err)

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/suite"
 	"weir/aggregate"
 	"weir/config"
+	"weir/internal/suite"
 	"weir/ledger"
 )
 

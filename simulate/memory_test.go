@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"weir/internal/suite"
 	"weir/config"
 	"weir/fleet"
+	"weir/internal/suite"
 	"weir/problem"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/suite"
 	"weir/config"
+	"weir/internal/suite"
 	_ "weir/internal/suite/seeded"
 	"weir/ledger"
 )

@@ -6,8 +6,8 @@ import (
 	"math"
 	"testing"
 
-	"weir/internal/suite"
 	"weir/config"
+	"weir/internal/suite"
 )
 
 // simulate runs testdata/NAME with the given settings.

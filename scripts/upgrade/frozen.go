@@ -59,7 +59,8 @@ var scriptFailurePattern = regexp.MustCompile(`(?m)^\s*FAIL: testdata/[\w-]+\.tx
 func (p *releasePair) runScript(ctx context.Context, name string) (differences []difference, err error) {
 	c := p.current.commandInDir(filepath.Join(p.old.sourceDir, "cli")).withEnv("WEIR_TESTS=long")
 	c.timeout = buildTimeout
-	out, err := c.output(ctx, filepath.Join(p.old.dir, scriptRunnerProgram.name), "-test.v", "-test.run", "^TestScripts(_Long)?$/^"+name+"$")
+	out, err := c.output(ctx, filepath.Join(p.old.dir, scriptRunnerProgram.name), "-test.v",
+		"-test.run", "^TestScripts(_Long)?$/^"+name+"$")
 	for _, at := range scriptFailurePattern.FindAllStringSubmatchIndex(out, -1) {
 		differences = append(differences, difference{item: out[at[2]:at[3]], detail: lastLines(out[:at[1]], 6)})
 	}

@@ -93,10 +93,14 @@ func generateData() map[string]string {
 		"two-labels.csv": generateTable("survived,a,b,class", func(r sampleRow) string {
 			return f("%d,%.3f,%.3f,%d", r.class, r.a, r.b, 1+r.i%3)
 		}),
-		"class-codes.csv":    generateTable("a,b,class", func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a, r.b, r.i%(33+r.i%5)) }),
-		"days.csv":           generateTable("a,b,days", func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a, r.b, r.i%(33+r.i%5)) }),
-		"counts.csv":         generateTable("a,b,n_species", func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a, r.b, 20+r.i%(33+r.i%5)) }),
-		"category-codes.csv": generateTable("a,b,product_category", func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a, r.b, r.i%(33+r.i%5)) }),
+		"class-codes.csv": generateTable("a,b,class", func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a, r.b, r.i%(33+r.i%5)) }),
+		"days.csv":        generateTable("a,b,days", func(r sampleRow) string { return f("%.3f,%.3f,%d", r.a, r.b, r.i%(33+r.i%5)) }),
+		"counts.csv": generateTable("a,b,n_species", func(r sampleRow) string {
+			return f("%.3f,%.3f,%d", r.a, r.b, 20+r.i%(33+r.i%5))
+		}),
+		"category-codes.csv": generateTable("a,b,product_category", func(r sampleRow) string {
+			return f("%.3f,%.3f,%d", r.a, r.b, r.i%(33+r.i%5))
+		}),
 		"numbered-names.csv": generateTable("0,1,2", plain),
 		"unlabelled.csv": generateTable("a,b,label", func(r sampleRow) string {
 			return f("%.3f,%.3f,%s", r.a, r.b, [2][4]string{{"no", "no", "no", ""}, {"yes", "yes", "yes", "yes"}}[r.class][r.i%4])

@@ -26,11 +26,12 @@ import (
 )
 
 // A Flower app is an ordinary trainer, python -m weir.flower. This file only finds the app, and builds
-// its config from what the Python package reports. flower_server.go has the ServerApp's process.
+// its config from what the Python package reports. server.go has the ServerApp's process.
 
 const (
-	flowerConfigFile   = "weir.yaml" // the user's settings, in the app's folder
-	FlowerPythonModule = "weir.flower"
+	flowerConfigFile = "weir.yaml" // the user's settings, in the app's folder
+	// PythonModule is the trainer that runs an app.
+	PythonModule = "weir.flower"
 )
 
 // flowerServerCall matches a script that starts Flower without declaring an app.
@@ -47,7 +48,7 @@ func FindAppFolder(path string) (dir string, found bool) {
 	}
 	if dir != path { // any other path may be the standard input, which can be read only once
 		text, _ := config.ReadFile(path)
-		if bytes.Contains(text, []byte("command:")) && !bytes.Contains(text, []byte(FlowerPythonModule)) {
+		if bytes.Contains(text, []byte("command:")) && !bytes.Contains(text, []byte(PythonModule)) {
 			return dir, false // the config of a trainer, beside the scripts that it was ported from
 		}
 	}
@@ -111,7 +112,7 @@ func loadFlowerAppConfig(app string, sets []string, isLive bool) (cfg config.Con
 	path := filepath.Join(dir, flowerConfigFile)
 	base := []string{
 		fmt.Sprintf("name=%q", filepath.Base(abs)), "problem.kind=program",
-		fmt.Sprintf("problem.command=[%s, -m, %s]", localPythonCommand(), FlowerPythonModule),
+		fmt.Sprintf("problem.command=[%s, -m, %s]", localPythonCommand(), PythonModule),
 	}
 	if strings.HasSuffix(app, ".py") {
 		base = append(base, fmt.Sprintf("problem.args.weir.server=[%q]", filepath.Base(app)))
@@ -120,7 +121,7 @@ func loadFlowerAppConfig(app string, sets []string, isLive bool) (cfg config.Con
 	user, userErr := config.LoadOver(base, path, sets)
 	trainer, isProgram := user.Problem.Config.(program.Config)
 	if !isProgram || !IsApp(user) {
-		return user, nil, cmp.Or(userErr, user.Fault("problem.command", "must end with -m %s for a Flower app", FlowerPythonModule))
+		return user, nil, cmp.Or(userErr, user.Fault("problem.command", "must end with -m %s for a Flower app", PythonModule))
 	}
 	clients := 0
 	if slices.ContainsFunc([]string{"clients.count", "clients.durations", "clients.file"}, user.IsSet) {
@@ -235,7 +236,7 @@ func explainPlanFailure(output, python string) error {
 		reason, _, _ = strings.Cut(reason, "\n")
 		return errors.New(reason)
 	}
-	if strings.Contains(output, "No module named 'weir'") || strings.Contains(output, "No module named "+FlowerPythonModule) {
+	if strings.Contains(output, "No module named 'weir'") || strings.Contains(output, "No module named "+PythonModule) {
 		return fmt.Errorf("%s lacks this release of the package weir: install it beside the app's dependencies", python)
 	}
 	return fmt.Errorf("the app failed to start:\n%s", output[max(0, strings.LastIndex(output, "Traceback (most recent call last)")):])
@@ -244,7 +245,7 @@ func explainPlanFailure(output, python string) error {
 // IsApp reports whether a config runs a Flower app.
 func IsApp(cfg config.Config) bool {
 	trainer, _ := cfg.Problem.Config.(program.Config)
-	return len(trainer.Command) > 2 && trainer.Command[len(trainer.Command)-1] == FlowerPythonModule
+	return len(trainer.Command) > 2 && trainer.Command[len(trainer.Command)-1] == PythonModule
 }
 
 // RunPostTraining gives the result of a finished run to the Flower app's code after training,

@@ -25,7 +25,8 @@ import (
 // python/weir/flower/server.py.
 
 const (
-	ServerVariable = "WEIR_FLOWER_SERVER" // tells trainers the ServerApp's socket
+	// ServerVariable tells trainers the ServerApp's socket.
+	ServerVariable = "WEIR_FLOWER_SERVER"
 
 	// flowerPlanTimeout allows for an app that downloads its model and data when it starts.
 	flowerPlanTimeout = time.Hour

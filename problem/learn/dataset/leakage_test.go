@@ -215,7 +215,8 @@ func TestALoneDevTableIsHeldOutOrAsked(t *testing.T) {
 			files[name] = makeTable("a,label", 4, func(i int) string { return fmt.Sprintf("%d.5,%d", 10*n+i, i%2) })
 		}
 		set, err := Open("csv:"+writeTables(t, files), c.opt)
-		if c.tables == 0 && !strings.Contains(fmt.Sprint(err), "dev.csv may be") || c.tables > 0 && (err != nil || set.Train.Len() != 4*c.tables) {
+		if c.tables == 0 && !strings.Contains(fmt.Sprint(err), "dev.csv may be") ||
+			c.tables > 0 && (err != nil || set.Train.Len() != 4*c.tables) {
 			t.Errorf("%s with %+v: %v, %v", c.files, c.opt, set, err)
 		}
 	}
