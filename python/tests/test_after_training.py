@@ -245,9 +245,9 @@ def test_partition_folders_are_columns(tmp_path):
         client=["a b", "c/d"] * 200, split=["train"] * 300 + ["test"] * 100
     )
     table.to_parquet(tmp_path / "t", partition_cols=["split", "client", "blood_type"])
-    for name, features in ("t", 5), ("parquet:t/*/*/*/*.parquet", 2):  # a pattern names only files
+    for name in "t", "parquet:t/*/*/*/*.parquet":
         shown = show(tmp_path, name, "label=outcome", "categories=columns")
-        assert f"300 + 100 rows, {features} features" in shown
+        assert "300 + 100 rows, 5 features" in shown
     assert "blood_type (names of folders)" in show(tmp_path, "t", "label=outcome")
     sets = ["dataset=parquet:t", "label=outcome", "partition.kind=natural"]
     flags = [*(f"--set=problem.{s}" for s in sets), "--set=clients={count: 2, concurrency: 2}"]

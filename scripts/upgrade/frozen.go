@@ -16,7 +16,8 @@ import (
 // frameworks again and again, or train for long.
 var slowTestsPattern = regexp.MustCompile(`^(pytest/(bench|export|jax|join|models|notebook|protocol|state|testing)|` +
 	`pytest/(binding|consortium|flower|join_habits|keep|kept|noise|overlap|pretrained|private|ranks|start)|` +
-	`example/(actors|cifar10|classp|fashion|graph|halpern|languages|lora|operators|personal|spirals))$`)
+	`pytest/(after_training|co2|ending|five_methods|join_report|modules|parallel|private_models|slurm)|` +
+	`example/(actors|cifar10|classp|fashion|graph|gymnasium|halpern|languages|lora|operators|personal|spirals))$`)
 
 // releaseTestChecks run the release's own tests against today's build.
 func (p *releasePair) releaseTestChecks() (checks []check) {

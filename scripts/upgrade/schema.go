@@ -116,11 +116,15 @@ func (p *releasePair) schemaCases(ctx context.Context) (cases []runCase, err err
 		for _, name := range slices.Sorted(maps.Keys(variants)) {
 			example[key.Name] = variants[name]
 			text := completeExample(example, key.Name).render()
+			if example["aggregate.secure"] == "true" { // only a service runs it, as in pytest/secure_aggregation
+				continue
+			}
 			needsPython := strings.Contains(text, "[python,")
 			c := runCase{
 				name: name, configPath: filepath.Join(p.inputsDir, fmt.Sprintf("schema-%d.yaml", len(cases))),
 				skipClusterInShortMode: !isChoice || needsPython, skipResumeInShortMode: !isChoice, needsPython: needsPython, emulate: true,
 			}
+			c.isNewOnly = example["evaluate.only"] == "true" // it has no version to resume
 			if strings.Contains(text, "trainer_private.py") && key.Name != "privacy.kind" { // each process imports torch
 				c.slow, c.isNewOnly = true, true
 			}

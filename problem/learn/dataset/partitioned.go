@@ -78,11 +78,13 @@ func (f *dataFrame) addPartitionColumns(file *records.File, path string) {
 }
 
 // isUnaskedPartitionColumn reports whether a column comes from folders that a pattern has matched.
-// A pattern names files, so their folders are inputs only for a start model that takes them.
+// A pattern names files, so their folders are inputs only for a start model that takes them, or if the
+// run depends on the folders anyway, for its label or its clients.
 func (f *dataFrame) isUnaskedPartitionColumn(name string) bool {
 	isTaken := func(input string) bool { return input == name || strings.HasPrefix(input, name+"_") }
+	isOfFolders := func(column int) bool { return column >= 0 && slices.Contains(f.partitionColumns, f.firstLayout.Names[column]) }
 	return !f.GuessesFreely && slices.Contains(f.partitionColumns, name) && strings.ContainsAny(f.root, "*?[") &&
-		!slices.ContainsFunc(f.StartColumns, isTaken)
+		!slices.ContainsFunc(f.StartColumns, isTaken) && !isOfFolders(f.labelColumn) && !isOfFolders(f.clientColumn)
 }
 
 // separateHeldOutPartitions divides the files of a table that is partitioned by its split, as in
