@@ -270,21 +270,28 @@ mount -t tmpfs none /run/netns
 // quickPages are the pages whose commands take seconds.
 var quickPages = []string{"docs/data.md"}
 
+// measuringPages are the pages whose commands take minutes, because they measure something.
+var measuringPages = []string{"docs/benchmarks.md", "docs/predict.md", "docs/results.md"}
+
 // pythonPages are the pages in docs that need PyTorch. The step python of .ci/run selects them by name.
 var pythonPages = []string{"docs/train-pytorch.md", "docs/fine-tune-hugging-face.md", "docs/consortium.md", "docs/flower.md"}
 
 // TestPages runs what the pages tell people to type, in the order of each page.
 func TestPages(t *testing.T) {
-	runPages(t, true)
+	runPages(t, func(page string) bool { return slices.Contains(quickPages, page) })
 }
 
 func TestPages_Long(t *testing.T) {
 	suite.Long(t)
-	runPages(t, false)
+	runPages(t, func(page string) bool { return !slices.Contains(quickPages, page) && !slices.Contains(measuringPages, page) })
 }
 
-// runPages runs the quick pages, or all others.
-func runPages(t *testing.T, quick bool) {
+func TestPages_Full(t *testing.T) {
+	suite.Full(t)
+	runPages(t, func(page string) bool { return slices.Contains(measuringPages, page) })
+}
+
+func runPages(t *testing.T, isSelected func(page string) bool) {
 	t.Parallel()
 	data := t.TempDir()
 	writeData(t, data)
@@ -301,7 +308,7 @@ func runPages(t *testing.T, quick bool) {
 			}
 			fmt.Fprintln(&script, command)
 		}
-		if script.Len() > 0 && slices.Contains(quickPages, page) == quick {
+		if script.Len() > 0 && isSelected(page) {
 			t.Run(page, func(t *testing.T) {
 				t.Parallel()
 				runPage(t, page, here(script.String()), data)

@@ -81,7 +81,7 @@ func TestSimulatorAndClusterAgree(t *testing.T) {
 		{"aggregate={kind: fedasync}", "clients.concurrency=6", "local.pipeline=1", "clients.durations=[1, 1, 0.5, 0.5, 2, 2]"},
 	} {
 		for _, crash := range []bool{true, false} {
-			if !suite.ShouldRun(t, crash && i%8 == 0) { // a crash does all that a quiet run does
+			if !suite.ShouldRun(t, crash && i%8 == 0) || !crash && !suite.IsFull() { // a crash does all that a quiet run does
 				continue
 			}
 			t.Run(fmt.Sprint(sets, " crash ", crash), func(t *testing.T) {

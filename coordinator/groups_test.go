@@ -547,7 +547,7 @@ func (l *groupLab) strike(random *rand.Rand) {
 // Under kills, failovers and restored folders, a key masks one update, the replicas agree, and no
 // sum is left with a mask in it.
 func TestGroupsUnderFaults(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range uint64(suite.Repeats(4, 10)) {
 		if !suite.ShouldRun(t, seed == 1) {
 			continue
 		}

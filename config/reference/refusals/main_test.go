@@ -9,8 +9,8 @@ import (
 )
 
 // It loads several thousand configs.
-func TestPageIsFresh_Long(t *testing.T) {
-	suite.Long(t)
+func TestPageIsFresh_Full(t *testing.T) {
+	suite.Full(t)
 	usages := findUsages()
 	for _, u := range usages {
 		if u.smallest == nil {
