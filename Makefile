@@ -26,4 +26,4 @@ bench: build # measure the simulator, compression and an update's way on this ma
 	./weir bench path
 
 docs: # check the pages: links, the map of folders, layers, recipes
-	WEIR_TESTS=long go test ./docs
+	WEIR_TESTS=full go test ./docs

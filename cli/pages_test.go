@@ -283,7 +283,9 @@ func TestPages(t *testing.T) {
 
 func TestPages_Long(t *testing.T) {
 	suite.Long(t)
-	runPages(t, func(page string) bool { return !slices.Contains(quickPages, page) && !slices.Contains(measuringPages, page) })
+	runPages(t, func(page string) bool {
+		return !slices.Contains(quickPages, page) && !slices.Contains(measuringPages, page)
+	})
 }
 
 func TestPages_Full(t *testing.T) {

@@ -12,7 +12,8 @@ import (
 	"weir/internal/suite"
 )
 
-// The recipes of CONTRIBUTING.md apply to the code, build, and work together in one run.
+// The recipes of CONTRIBUTING.md apply to the code. In the full tier they also build, and work together
+// in one run.
 func TestRecipes_Long(t *testing.T) {
 	suite.Long(t)
 	page, err := os.ReadFile("../CONTRIBUTING.md")
@@ -50,6 +51,9 @@ func TestRecipes_Long(t *testing.T) {
 			}
 		}
 		run(dir, recipe[1], "git", "apply", "--unidiff-zero", "-")
+	}
+	if !suite.IsFull() { // the build takes two minutes
+		return
 	}
 	files, err := json.Marshal(map[string]any{"Replace": overlay})
 	if err != nil {

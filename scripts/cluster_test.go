@@ -296,7 +296,8 @@ func TestClusterKeepsAMachinesOwnFiles_Long(t *testing.T) {
 		t.Errorf("start does not know its own files:\n%s", out)
 	}
 	machine.requireFiles(t, map[string]string{
-		"train.py": "second", "my lib/net.py": "second", "sample.csv": "first", "edited.py": "own", "settings.py": "own", "data/train.csv": "own",
+		"train.py": "second", "my lib/net.py": "second", "sample.csv": "first", "edited.py": "own",
+		"settings.py": "own", "data/train.csv": "own",
 	})
 }
 

@@ -124,7 +124,7 @@ func (p *releasePair) schemaCases(ctx context.Context) (cases []runCase, err err
 				name: name, configPath: filepath.Join(p.inputsDir, fmt.Sprintf("schema-%d.yaml", len(cases))),
 				skipClusterInShortMode: !isChoice || needsPython, skipResumeInShortMode: !isChoice, needsPython: needsPython, emulate: true,
 			}
-			c.isNewOnly = example["evaluate.only"] == "true" // it has no version to resume
+			c.isNewOnly = example["evaluate.only"] == "true"                                // it has no version to resume
 			if strings.Contains(text, "trainer_private.py") && key.Name != "privacy.kind" { // each process imports torch
 				c.slow, c.isNewOnly = true, true
 			}

@@ -82,7 +82,9 @@ func (f *dataFrame) addPartitionColumns(file *records.File, path string) {
 // run depends on the folders anyway, for its label or its clients.
 func (f *dataFrame) isUnaskedPartitionColumn(name string) bool {
 	isTaken := func(input string) bool { return input == name || strings.HasPrefix(input, name+"_") }
-	isOfFolders := func(column int) bool { return column >= 0 && slices.Contains(f.partitionColumns, f.firstLayout.Names[column]) }
+	isOfFolders := func(column int) bool {
+		return column >= 0 && slices.Contains(f.partitionColumns, f.firstLayout.Names[column])
+	}
 	return !f.GuessesFreely && slices.Contains(f.partitionColumns, name) && strings.ContainsAny(f.root, "*?[") &&
 		!slices.ContainsFunc(f.StartColumns, isTaken) && !isOfFolders(f.labelColumn) && !isOfFolders(f.clientColumn)
 }
