@@ -32,7 +32,7 @@ type (
 var others = []other{
 	{testCommands, "TestDocumentedTestsExist", "which checks their names; the steps of .ci/run run the tests"},
 	{`podman build .*|python scripts/flower/.*`, "TestDownloads_Full", "in the full tier"},
-	{`python scripts/torchft/.*|weir \w+ examples/gpt-shakespeare/(sites|overlap|sparseloco-sweep)\.yaml.*`, "TestTorchftComparison_Full", "in the full tier"},
+	{`weir \w+ examples/gpt-shakespeare/(sites|overlap|sparseloco-sweep)\.yaml.*`, "TestLanguageModelCommands_Full", "in the full tier"},
 	{`pip install .*|pytest`, "step python", "the packages are kept"},
 	{`weir bench trainer .*`, "test_rounds_of_torch_trainers", "in the full tier, with a small model"},
 	{`(sudo -u weir )?weir data get .*`, "TestScripts", "without a network"},

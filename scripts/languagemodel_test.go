@@ -10,12 +10,12 @@ import (
 )
 
 // The documented commands for a GPT across sites start a dozen processes with torch each. They need
-// root, the data set shakespeare in WEIR_DATA, and a Python with torchft and the package weir.
-func TestTorchftComparison_Full(t *testing.T) {
+// the data set shakespeare in WEIR_DATA, and a Python with torch and the package weir.
+func TestLanguageModelCommands_Full(t *testing.T) {
 	suite.Full(t)
 	suite.Data(t, "shakespeare")
-	if exec.Command("python", "-c", "import torchft, weir").Run() != nil {
-		t.Skip("needs a python with torchft and weir")
+	if exec.Command("python", "-c", "import torch, weir").Run() != nil {
+		t.Skip("needs a python with torch and weir")
 	}
 	root, err := filepath.Abs("..")
 	if err != nil {
@@ -26,8 +26,6 @@ func TestTorchftComparison_Full(t *testing.T) {
 		`weir up "$ROOT"/examples/gpt-shakespeare/sites.yaml --set stop.versions=2`,
 		`weir sweep "$ROOT"/examples/gpt-shakespeare/overlap.yaml --over local.overlap=0,16 --seeds 1 --set stop.versions=2`,
 		`weir sweep "$ROOT"/examples/gpt-shakespeare/sparseloco-sweep.yaml --seeds 1 --set stop.versions=2`,
-		`python "$ROOT"/scripts/torchft/tune.py torchft steps=24,momentum=.7`,
-		`python "$ROOT"/scripts/torchft/compare.py --lab test-sites --seeds 1 --kill site weir torchft-by-hand`,
 	} {
 		t.Run(command, func(t *testing.T) {
 			c := exec.Command("sh", "-c", command)
