@@ -33,7 +33,7 @@ const (
 	exitOK         = 0
 	exitFailure    = 1
 	exitUsage      = supervise.ExitPermanent // 2
-	exitTerminated = 128 + 15                // as shells report SIGTERM
+	exitTerminated = supervise.ExitTerminated
 )
 
 // commands lists the subcommands of weir, each in its own file, grouped as in help --all.

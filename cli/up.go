@@ -131,7 +131,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err := printSummary(term, j, loaded, c.Quiet, c.JSON); err != nil {
 		return err
 	}
-	if summary := loaded.Summary; summary.StoppedBy == "diverged" || summary.StoppedBy == "error" {
+	if summary := loaded.Summary; checkRunResult(summary) != nil {
 		fmt.Fprintf(term.Err, "weir: %s%sits record is in %s\n", summary.Error, errorHintSeparator(summary.Error), r.dir)
 		return errAlreadyReported
 	}

@@ -62,8 +62,10 @@ const (
 	defaultRaftPort   = 7001
 	defaultNATSPort   = 4222
 	defaultRoutesPort = 6222
-	defaultHTTPPort   = 8080
 )
+
+// DefaultHTTPPort is the default port of a node's status and probes.
+const DefaultHTTPPort = 8080
 
 // LoadCluster reads the cluster file at path. Unknown keys are errors. All errors are returned
 // joined, each an *Error.
@@ -107,7 +109,7 @@ func (n *Node) setDefaultPorts() {
 	for _, port := range []struct {
 		set      *int
 		standard int
-	}{{&n.Raft, defaultRaftPort}, {&n.NATS, defaultNATSPort}, {&n.Routes, defaultRoutesPort}, {&n.HTTP, defaultHTTPPort}} {
+	}{{&n.Raft, defaultRaftPort}, {&n.NATS, defaultNATSPort}, {&n.Routes, defaultRoutesPort}, {&n.HTTP, DefaultHTTPPort}} {
 		if *port.set == 0 {
 			*port.set = port.standard
 		}

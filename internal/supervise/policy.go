@@ -10,6 +10,10 @@ import (
 // command line, config and folder.
 const ExitPermanent = 2
 
+// ExitTerminated is the exit status of a process of a batch job that a signal has stopped before the
+// end of its run. Shells report SIGTERM in the same way.
+const ExitTerminated = 128 + 15
+
 const (
 	minRestartDelay       = 100 * time.Millisecond // doubles with every consecutive crash
 	maxRestartDelay       = 2 * time.Second

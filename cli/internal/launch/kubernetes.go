@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"weir/cli/console"
+	"weir/config"
 	"weir/internal/json"
 )
 
@@ -123,7 +124,7 @@ func (k *kubernetes) RunOperatorCommand(ctx context.Context, command OperatorCom
 	}
 	var addresses []string
 	for _, n := range k.listNodePods() {
-		addresses = append(addresses, fmt.Sprintf("%s:%d", n.Host, nodeHTTPPort))
+		addresses = append(addresses, fmt.Sprintf("%s:%d", n.Host, config.DefaultHTTPPort))
 	}
 	for _, p := range o.selectItems("Pod", "node") {
 		if p.isRunning() {

@@ -16,6 +16,7 @@ import (
 	"weir/cli/console"
 	"weir/config"
 	"weir/internal/atomicfile"
+	"weir/internal/supervise"
 	"weir/internal/words"
 )
 
@@ -194,9 +195,6 @@ func (l *Launch) listNodePods() (nodes []config.Node) {
 	return nodes
 }
 
-// nodeHTTPPort is the cluster file's default.
-const nodeHTTPPort = 8080
-
 func (m *manifests) addNodes(cluster string) {
 	name, files := m.nameNodeSet(), map[string][]byte{}
 	for _, owner := range append([]string{"operator"}, m.Plan.Nodes...) {
@@ -220,7 +218,7 @@ func (m *manifests) addNodes(cluster string) {
 		p.mountData()
 	}
 	probe := func(path string, period, failures int) object {
-		request := object{"path": path, "port": nodeHTTPPort, "scheme": "HTTPS"}
+		request := object{"path": path, "port": config.DefaultHTTPPort, "scheme": "HTTPS"}
 		return object{"httpGet": request, "periodSeconds": period, "failureThreshold": failures}
 	}
 	p.container["startupProbe"], p.container["livenessProbe"] = probe("/healthz", 1, 300), probe("/healthz", 10, 6)
@@ -233,7 +231,7 @@ func (m *manifests) addNodes(cluster string) {
 	byName := object{runLabel: m.Name, roleLabel: "node"}
 	m.add("v1", "Service", name, "node", object{
 		"clusterIP": "None", "publishNotReadyAddresses": true, "selector": byName,
-		"ports": []object{{"name": "https", "port": nodeHTTPPort}},
+		"ports": []object{{"name": "https", "port": config.DefaultHTTPPort}},
 	})
 	m.add("policy/v1", "PodDisruptionBudget", name, "node", object{"maxUnavailable": 1, "selector": object{"matchLabels": byName}})
 	m.addStatefulSet(name, p, len(m.Plan.Nodes), m.Needs.NodeDisk)
@@ -259,18 +257,13 @@ func buildJobSpec(p *pod) object {
 		"backoffLimit": maxWorkerFailures, "podReplacementPolicy": "Failed", "template": p.buildTemplate(),
 		"podFailurePolicy": object{"rules": []object{
 			{"action": "Ignore", "onPodConditions": []object{{"type": "DisruptionTarget", "status": "True"}}},
-			onStatus("Ignore", statusTerminated), onStatus("FailJob", statusPermanent, statusNotStarted),
+			onStatus("Ignore", supervise.ExitTerminated), onStatus("FailJob", supervise.ExitPermanent, statusNotStarted),
 		}},
 	}
 }
 
-// The exit statuses of a process that a restart would not help, that could not be started, and that
-// a signal has stopped.
-const (
-	statusPermanent  = 2
-	statusNotStarted = 128
-	statusTerminated = 143
-)
+// statusNotStarted is the exit status of a container that could not be started.
+const statusNotStarted = 128
 
 func (m *manifests) addWorker(w config.Worker, cluster string) {
 	files := map[string][]byte{}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weir/cli/console"
+	"weir/internal/supervise"
 )
 
 // item is what a launch reads of a StatefulSet, a Job, a pod or a claim.
@@ -133,7 +134,7 @@ func (o observation) findFailure(nodes int, now time.Time) string {
 			continue
 		}
 		for _, p := range slices.Backward(o.selectPodsOf(job.Metadata.Name)) {
-			if exit := p.findFailedExit(); exit != nil && exit.ExitCode != statusTerminated {
+			if exit := p.findFailedExit(); exit != nil && exit.ExitCode != supervise.ExitTerminated {
 				return describeExit(job.Metadata.Name, exit)
 			}
 		}
@@ -145,7 +146,7 @@ func (o observation) findFailure(nodes int, now time.Time) string {
 			return why
 		}
 		exit := p.findFailedExit()
-		isPermanent := exit != nil && (exit.ExitCode == statusPermanent || exit.ExitCode == statusNotStarted)
+		isPermanent := exit != nil && (exit.ExitCode == supervise.ExitPermanent || exit.ExitCode == statusNotStarted)
 		if p.Metadata.Labels[roleLabel] == "node" && isPermanent && p.findCondition("Ready", "True") == nil {
 			if broken++; nodes-broken <= nodes/2 {
 				return describeExit(p.Metadata.Name, exit)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/supervise"
 	"weir/record"
 )
 
@@ -27,7 +28,6 @@ const (
 	stoppedSuffix = ".stopped"
 
 	signalPollInterval = 250 * time.Millisecond
-	restartDelay       = 2 * time.Second
 	// stableRunTime is how long a process must run for its earlier crashes to be forgotten.
 	stableRunTime = 10 * time.Minute
 	// slurmDrainTimeout leaves the nodes half a minute of the job's last two.
@@ -119,24 +119,31 @@ func (l *Launch) superviseProcess(ctx context.Context, id string, mustStop func(
 	defer log.Close()
 	args = append(args, "--id="+id, "--config="+l.joinPath(projectFolder, record.ConfigFile), "--cluster="+l.joinPath(clusterFile),
 		"--keys="+l.joinPath(keysFolder, id), "--dir="+state, "--data="+l.Data)
-	for failures := 1; ; failures++ {
-		c, began := exec.Command(l.joinPath(binaryFile), args...), time.Now()
+	policy := supervise.RestartPolicy{FailureWindow: stableRunTime}
+	for {
+		c := exec.Command(l.joinPath(binaryFile), args...)
 		c.Stdout, c.Stderr, c.Env = log, log, slices.DeleteFunc(os.Environ(), isRankVariable)
+		monitor, err := supervise.NewMonitor(c, nil)
+		if err != nil {
+			return false, err
+		}
 		if err := c.Start(); err != nil {
+			monitor.Close()
 			return false, err
 		}
 		wasStopped := awaitExit(ctx, c, mustStop)
-		status := c.ProcessState.ExitCode()
-		if time.Since(began) > stableRunTime {
-			failures = 1
+		exit := monitor.Exit(c.ProcessState, l.joinPath(stateFolder))
+		if wasStopped || exit.Code == 0 && args[0] == "worker" {
+			return exit.Code == 0, nil
 		}
-		switch {
-		case status == statusPermanent && !wasStopped || status != 0 && !wasStopped && failures > maxWorkerFailures:
-			return false, l.sendSignal(failureSignal, fmt.Sprintf("%s has failed (%v):\n    %s", id, c.ProcessState, readLogEnd(log)))
-		case status == 0 && args[0] == "worker", wasStopped:
-			return status == 0, nil
+		if exit.Code < 0 || exit.DiskFull { // a job must not spend its allocation waiting for memory or space
+			exit.Code, exit.DiskFull = 1, false
 		}
-		if sleep(ctx, restartDelay) != nil {
+		delay, err := policy.Next(exit)
+		if err != nil {
+			return false, l.sendSignal(failureSignal, fmt.Sprintf("%s has failed (%s):\n    %s", id, exit.Status, readLogEnd(log)))
+		}
+		if sleep(ctx, delay) != nil {
 			return false, nil
 		}
 	}
