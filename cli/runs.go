@@ -150,8 +150,9 @@ func (c *runsCmd) listServiceRuns(ctx context.Context, term console.Terminal) er
 
 func readRunListing(dir string) (runListing, error) {
 	s, ended, err := record.ReadSummary(dir)
-	r := runListing{
-		Dir: dir, Kind: s.Kind, Versions: s.Versions, Seconds: s.VirtualSeconds, StoppedBy: s.StoppedBy, IsEmulated: s.IsEmulated,
+	r := runListing{Dir: dir, Kind: s.Kind, Versions: s.Versions, Seconds: s.VirtualSeconds, StoppedBy: s.StoppedBy}
+	if text, missing := os.ReadFile(filepath.Join(dir, record.ConfigFile)); missing == nil && ended {
+		r.IsEmulated = (&record.Loaded{Dir: dir, Summary: s, Config: text}).HasEmulatedTimes()
 	}
 	if names := s.Headlines(); len(names) > 0 {
 		r.Metric, r.Best, r.Final = names[0], s.Metrics[names[0]].Best, s.Metrics[names[0]].Final

@@ -36,12 +36,17 @@ func (l *Loaded) findLocalEmulation() config.Emulation {
 	return cfg.LocalEmulation()
 }
 
+// HasEmulatedTimes reports whether a cluster's rounds or transfers took their times from the config.
+func (l *Loaded) HasEmulatedTimes() bool {
+	return l.Summary.IsEmulated || l.findLocalEmulation() != config.Emulation{}
+}
+
 // NameClock returns the label of the run's times: virtual time, emulated time or time.
 func (l *Loaded) NameClock() string {
 	switch {
 	case l.Summary.Kind == "sim":
 		return "virtual time"
-	case l.Summary.IsEmulated || l.findLocalEmulation() != config.Emulation{}:
+	case l.HasEmulatedTimes():
 		return "emulated time"
 	}
 	return "time"

@@ -46,7 +46,7 @@ func singleRunPage(l loadedRun, c Comparison) page {
 
 // describeEmulation says that a cluster's times are not those of its machines, or returns nil.
 func (l loadedRun) describeEmulation() []string {
-	if l.NameClock() != "emulated time" {
+	if !l.HasEmulatedTimes() {
 		return nil
 	}
 	how := "the workers take them from the config"
