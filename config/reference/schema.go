@@ -135,6 +135,8 @@ func valueSchema(t reflect.Type, k kind.Key) schema {
 		return schema{Type: "boolean"}
 	case t.Kind() == reflect.String:
 		return schema{Type: "string", Enum: k.Options}
+	case t.Kind() == reflect.Float64 && k.Unit == "seconds":
+		return schema{AnyOf: []schema{numberSchema("number", k.Range), textUnmarshalerSchema(new(kind.Duration)).AnyOf[0]}}
 	case t.Kind() == reflect.Float64:
 		return numberSchema("number", k.Range)
 	}

@@ -62,6 +62,9 @@ func TestSchemaAcceptsConfigs(t *testing.T) {
 			t.Errorf("%s does not begin with a reference to the schema", file)
 		}
 	}
+	if err := validate(t, s, "clients: {durations: [0.3s, 250ms, 2]}"); err != nil {
+		t.Error(err)
+	}
 	for _, k := range Keys() {
 		if k.IsSection() {
 			continue
