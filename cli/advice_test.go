@@ -280,6 +280,17 @@ func followNext(t *testing.T, printed string) {
 	}
 }
 
+// With a quorum of 0.8 this game takes 3.0 s in place of 2.0 s.
+func TestNoQuorumIsAdvisedForOwnedBlocks(t *testing.T) {
+	c, err := config.Load("../configs/waterfill.yaml", []string{inRounds})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text := advice.WaitLess(c, 0, 0) + advice.SpareWorker(c, 2, 0, 0); strings.Contains(text, "quorum") {
+		t.Error(text)
+	}
+}
+
 // The advice for any config is a setting that it takes, and does not have.
 func TestAdviceIsAccepted_Long(t *testing.T) {
 	suite.Long(t)

@@ -76,10 +76,17 @@ func SpareSlow(c config.Config, steps int, dataShare float64) string {
 		"gives slow clients fewer steps"+describeNeglect(dataShare))
 }
 
+// findRoundsThatMaySkip returns the policy if its rounds can do without the slowest clients. They cannot
+// if each client owns a block of the model: nobody else would solve that block.
+func findRoundsThatMaySkip(c config.Config) (aggregate.Quorate, bool) {
+	rounds, is := c.Aggregate.Policy.(aggregate.Quorate)
+	return rounds, is && c.Aggregate.Weights != aggregate.Block{}
+}
+
 // WaitLess suggests how to stop waiting for a straggler: a lower quorum for synchronous rounds, and
 // otherwise the advice of SpareSlow.
 func WaitLess(c config.Config, steps int, dataShare float64) string {
-	rounds, is := c.Aggregate.Policy.(aggregate.Quorate)
+	rounds, is := findRoundsThatMaySkip(c)
 	if !is {
 		return SpareSlow(c, steps, dataShare)
 	}

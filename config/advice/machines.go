@@ -6,7 +6,6 @@ import (
 	"math"
 	"reflect"
 
-	"weir/aggregate"
 	"weir/compress"
 	"weir/config"
 	"weir/kind"
@@ -38,7 +37,7 @@ func RoundVersions(c config.Config) string {
 // SpareWorker suggests how to stop waiting for a slow worker, which hosts the given number of
 // clients. The other arguments are those of SpareSlow.
 func SpareWorker(c config.Config, clients, steps int, dataShare float64) string {
-	rounds, is := c.Aggregate.Policy.(aggregate.Quorate)
+	rounds, is := findRoundsThatMaySkip(c)
 	if !is {
 		return SpareSlow(c, steps, dataShare)
 	}
