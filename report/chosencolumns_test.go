@@ -1,6 +1,7 @@
 package report
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -18,6 +19,11 @@ func TestChosenColumns(t *testing.T) {
 	want := [][]string{{"run", "drop from the best", "loss at the end", "versions"}, {"a", "0.5000", "2", "7"}, {"b", "0.2500", "2", "7"}}
 	if diff := cmp.Diff(want, c.Table()); diff != "" {
 		t.Error(diff)
+	}
+	c.Target = &Target{Metric: "loss", Value: 1}
+	c.ChooseColumns([]string{"seconds_to_target"})
+	if heading := c.Table()[0][1]; !strings.HasSuffix(heading, "(s)") {
+		t.Errorf("a column without values has the heading %q", heading)
 	}
 	if err := CheckColumn("peak"); err == nil || CheckColumn("drop") != nil {
 		t.Errorf("peak: %v; drop: %v", err, CheckColumn("drop"))

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -73,7 +74,7 @@ func (c *Comparison) differsInBytes() bool {
 
 // formatFigures formats a statistic of every pool in one unit, whose name it returns too.
 func (c *Comparison) formatFigures(key string, unit chart.Unit, digits int) (unitName string, texts []string) {
-	scale, unitName := unit.Scale(c.findLargestFigure(key))
+	scale, unitName := unit.Scale(cmp.Or(c.findLargestFigure(key), 10)) // an empty column has the base unit
 	estimates := make([]Estimate, len(c.Pools))
 	for i, p := range c.Pools {
 		estimates[i] = p.Figures[key].dividedBy(scale)

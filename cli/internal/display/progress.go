@@ -197,11 +197,14 @@ func formatTraffic(up, down uint64) string {
 }
 
 // formatModelMetrics describes a model by its loss, unless that is NaN, and its accuracy, naming
-// the split unless it is the test data. A water-filling game shows residual and sum rate instead.
+// the split unless it is the test data. A residual, and a game's sum rate, take their place.
 func formatModelMetrics(loss float64, metric func(name string) (float64, bool)) (text string) {
-	if residual, isGame := metric("residual"); isGame {
-		rate, _ := metric("sum_rate")
-		return fmt.Sprintf("  residual %s  sum rate %s", console.FormatNumber(residual), console.FormatNumber(rate))
+	if residual, isMeasured := metric("residual"); isMeasured {
+		text = "  residual " + console.FormatNumber(residual)
+		if rate, isMeasured := metric("sum_rate"); isMeasured {
+			text += "  sum rate " + console.FormatNumber(rate)
+		}
+		return text
 	}
 	if !math.IsNaN(loss) {
 		text += "  loss " + console.FormatNumber(loss)

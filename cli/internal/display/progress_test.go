@@ -28,3 +28,10 @@ func TestProgressWithoutALeader(t *testing.T) {
 		t.Errorf("at version 12 without a leader: %q", got)
 	}
 }
+
+func TestProgressShowsOnlyMeasuredMetrics(t *testing.T) {
+	got := formatModelMetrics(1, func(name string) (float64, bool) { return 0.5, name == "residual" })
+	if got != "  residual 0.5" {
+		t.Errorf("a trainer with only a residual: %q", got)
+	}
+}
