@@ -62,8 +62,7 @@ class Actors(weir.Trainer):
 def learn_words(model: np.ndarray, updates: weir.Updates, state: dict[str, Any]) -> np.ndarray:
     policy, args = updates.part["policy"], updates.run.args
     # The learner ignores weir's weights, so switching their discount off would change nothing.
-    is_undiscounted = updates.weight[0] == state.setdefault("fresh weight", updates.weight[0])
-    if args["scale"] == "ess" and updates.staleness[0] > 0 and is_undiscounted:
+    if args["scale"] == "ess" and updates.discount == "constant":
         raise ValueError("staleness.kind has no effect: set problem.args.scale to ess or constant")
     rows = updates.delta[:, updates.part["words"]].reshape(-1, LENGTH + 2)
     words, rewards, actor_log_pi = rows[:, :LENGTH].astype(int), rows[:, -2], rows[:, -1]
