@@ -74,6 +74,7 @@ var forms = []form{
 	{"examples", `weir (sim|up) .*/diloco.yaml`, `$0 --set stop.versions=1 --set local.steps=1`},
 	{"examples", `python examples/gymnasium/compare\.py.*`, `$0 --seeds 1 --methods adam-async`},
 	{"examples", `weir (sim|up) .*`, `$0 --set stop.versions=2`},
+	{"examples", `(weir sweep .*) --seeds \d+`, `$1 --seeds 1 --set stop.versions=2`},
 	{"examples", `python examples/gpt-shakespeare/single\.py`, `sed -i 's/== 800/== 1/; s/2001/2/' examples/gpt-shakespeare/single.py; $0`},
 	{"", `.* ~/datasets`, `(HOME=$$PWD; $0)`},
 	{"own-method", `weir sweep .*`, `$0 --seeds 1 --set stop.time=2s`},
