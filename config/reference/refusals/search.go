@@ -67,6 +67,8 @@ var prerequisites = []struct {
 	{"aggregate.kind", draft{"aggregate.kind": "fedavg"}},
 	{"aggregate.kind", draft{"aggregate.kind": "fedbuff"}},
 	{"compress.kind", draft{"compress.kind": "topk"}},
+	{"needs sparse versions", draft{"compress.feedback": "ec"}},
+	{"staleness.factors", draft{"staleness.factors": "[1, 0.5]"}},
 	{"local.steps", draft{"local.steps": "10"}},
 	{"local.pipeline", draft{"local.pipeline": "1"}},
 	{"local.schedule.versions", draft{"local.schedule.versions": "20"}},
