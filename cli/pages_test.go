@@ -96,7 +96,7 @@ echo 'regions: [{nodes: 1, workers: 1, clients: 4}]' >small.yaml
 	{"cluster", `scripts/cluster watch`, `timeout 1 $0 >watched || test $$? = 124`},
 	{
 		"cluster", `weir coordinator .* node-1 .*`,
-		`scripts/cluster stop; grep -v -e '-1 ' hosts >rest; scripts/cluster start --hosts rest --config run.yaml; $0 >node-1.log 2>&1 &`,
+		`scripts/cluster stop; grep -v -e '-1 ' hosts >rest; scripts/cluster start --hosts rest --config run.yaml; $0 >node-1.log 2>&1 & first=$$!`,
 	},
 	{"cluster", `weir (coordinator|worker) .*`, `$0 >$1.log 2>&1 &`},
 	{"cluster", `weir (top|status) +--at .*`, `until $0; do sleep .1; done`},
@@ -105,6 +105,8 @@ echo 'regions: [{nodes: 1, workers: 1, clients: 4}]' >small.yaml
 		`sed -i 's/^workers:/  - {id: node-4, host: 127.0.0.4}\n&/' cluster.yaml; $0; cp keys/node-2/users.json ada@127.0.0.2/weir/keys/node-2; cp keys/node-3/users.json ada@127.0.0.3/weir/keys/node-3`,
 	},
 	{"cluster", `weir nodes add .*`, `until $0; do sleep .1; done`},
+	// Any node may lead. The page says to stop the leader first.
+	{"cluster", `weir nodes remove .*`, `$0 || { kill $$first; until $0; do sleep .1; done; }`},
 	{"cluster", `weir nodes rescue node-1 .*`, `scripts/cluster stop; weir nodes rescue node-2 --dir ada@127.0.0.2/weir/runs/quickstart/node-2`},
 	// The functions of testdata/consortium.sh run each command on the machine that the page names.
 	{
