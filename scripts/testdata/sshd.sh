@@ -94,7 +94,7 @@ END
 
 expect 0 'worker-2 started' "$cluster" start --config first.yaml
 expect 0 'worker-1 has finished' "$cluster" wait
-expect 0 'node-3 has finished' "$cluster" status
+expect 1 'node-3 has finished' "$cluster" status # so that a loop on it ends
 expect 0 'first has ended at version 20' "$cluster" collect
 expect 0 '^node-2 worker-2 $' ssh 10.9.0.2 'find weir -name nats.seed -o -name ca.key | sort | cut -d/ -f3 | tr "\n" " "'
 expect 0 'first' "$WEIR" report collected
