@@ -46,8 +46,9 @@ def test_in_the_simulator(tmp_path):
 
 def test_on_a_cluster(tmp_path):
     """Any two runs of a cluster differ, unless they have these settings."""
-    durations = [round(0.05 + 0.013 * client, 3) for client in range(100)]
-    exact = [f"clients={{count: 100, concurrency: 20, durations: {durations}}}"]
+    durations = [round(0.05 + 0.013 * client, 3) for client in range(30)]
+    # Error feedback shows only once a client has trained twice.
+    exact = [f"clients={{count: 30, concurrency: 20, durations: {durations}}}"]
     digests = {}
     for name, sets in REMOVALS.items():
         sets = exact + sets + ["selection.weights.diversity=0"] * (name != "HeteRo-Select")
