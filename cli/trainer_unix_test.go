@@ -65,7 +65,7 @@ func TestProgramMovesWithTheLeader(t *testing.T) {
 	m := newMachines(t)
 	m.write("run.yaml", fmt.Sprintf(`
 problem: {kind: program, command: [trainer]}
-clients: {durations: [0.05, 0.07, 0.1, 0.2]}
+clients: {durations: [0.01, 0.014, 0.02, 0.04]}
 aggregate: {kind: program}
 stop: {versions: %d}
 `, 100*times))
