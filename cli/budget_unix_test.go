@@ -56,7 +56,8 @@ stop: {versions: 100}`, rounds))
 	}
 }
 
-func TestSimulatedClientsLeaveAfterTheirRounds(t *testing.T) {
+func TestSimulatedClientsLeaveAfterTheirRounds_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	m := newTeam(t)
 	write(t, filepath.Join(m.dir, "run.yaml"), `

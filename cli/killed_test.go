@@ -96,7 +96,8 @@ func TestSimulationsStartedAtOnceShareNoFolder(t *testing.T) {
 
 // Whatever ends a simulation, it leaves its rows, and continues from its last checkpoint to the same
 // bits.
-func TestAKilledSimulationContinues(t *testing.T) {
+func TestAKilledSimulationContinues_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	for _, how := range []syscall.Signal{syscall.SIGKILL, syscall.SIGHUP} {
 		t.Run(how.String(), func(t *testing.T) {
@@ -156,7 +157,8 @@ func small(t *testing.T, size string) string {
 }
 
 // A full disk ends a simulation, which keeps what it has and continues when there is room.
-func TestASimulationOnAFullDisk(t *testing.T) {
+func TestASimulationOnAFullDisk_Long(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	disk := small(t, "1m")
 	dir := t.TempDir()

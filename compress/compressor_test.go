@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"weir/internal/suite"
 	_ "weir/internal/suite/seeded"
 	"weir/vec"
 )
@@ -147,7 +148,8 @@ func TestBlockTopKIsExactInEveryBlock(t *testing.T) {
 
 // Every compressor contracts as much as it states, on average over what is random in it, and
 // measures what it does.
-func TestContraction(t *testing.T) {
+func TestContraction_Long(t *testing.T) {
+	suite.Long(t)
 	everyConfig(func(name string, set func(*flatConfig)) {
 		rapid.Check(t, func(rt *rapid.T) {
 			n := rapid.IntRange(1, 3000).Draw(rt, "n")

@@ -3,11 +3,14 @@ package compress
 import (
 	"bytes"
 	"testing"
+
+	"weir/internal/suite"
 )
 
 // An update that stays in the process is the one that would have been sent: the same bytes, norm
 // and sum.
-func TestMadeIsWhatIsSent(t *testing.T) {
+func TestMadeIsWhatIsSent_Long(t *testing.T) {
+	suite.Long(t)
 	for _, feedback := range Feedbacks.Names() {
 		everyConfig(func(name string, set func(*flatConfig)) {
 			c := codec[float32](t, 70_000, func(f *flatConfig) {

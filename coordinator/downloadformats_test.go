@@ -7,13 +7,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weir/internal/suite"
 	"weir/record"
 	"weir/simulate"
 )
 
 // Workers train on the simulator's bits, whether they download a version whole or as differences, and
 // from a node that spills or has restarted. The model has statistics, which no format rounds.
-func TestVersionFormatsInSimulatorAndCluster(t *testing.T) {
+func TestVersionFormatsInSimulatorAndCluster_Long(t *testing.T) {
+	suite.Long(t)
 	for name, sets := range map[string][]string{
 		"int8 and top-k": {"compress.down={kind: topk, density: 0.1, values: int4, format: int8}"},
 		"bf16":           {"compress.down.format=bf16"},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weir/coordinator/web"
+	"weir/internal/suite"
 	"weir/replica"
 )
 
@@ -40,7 +41,8 @@ func TestStartingNodeAnswers(t *testing.T) {
 }
 
 // A node that is restarted with another config exits, and is never ready before.
-func TestNodeWithAnotherConfigIsNeverReady(t *testing.T) {
+func TestNodeWithAnotherConfigIsNeverReady_Long(t *testing.T) {
+	suite.Long(t)
 	s := newHTTPLab(t, loadConfig(t, onSite), 3)
 	s.conf = func(c *Config) { c.Dir = filepath.Join(s.dir, c.Node) }
 	urls := s.startNodes()

@@ -168,7 +168,8 @@ func TestEvaluationsByTime(t *testing.T) {
 
 // A run that was interrupted and resumed, again and again, ends with the same record as one that
 // was not.
-func TestResumedRunIsTheSameRun(t *testing.T) {
+func TestResumedRunIsTheSameRun_Long(t *testing.T) {
+	suite.Long(t)
 	for _, policy := range slices.Concat(policies, informed, spilled) {
 		t.Run(policy[0], func(t *testing.T) {
 			cfg := load(t, "small.yaml", policy...)
