@@ -27,7 +27,8 @@ func TestJobRestartsAProcessAfterAPanicButNotAfterARefusal(t *testing.T) {
 				t.Fatal(err)
 			}
 			hasFinished, err := l.superviseProcess(t.Context(), "worker-0", func() bool { return false }, "worker")
-			if hasFailed := slices.Contains(l.readSignals(), failureSignal); err != nil || hasFinished != c.hasFinished || hasFailed == hasFinished {
+			hasFailed := slices.Contains(l.readSignals(), failureSignal)
+			if err != nil || hasFinished != c.hasFinished || hasFailed == hasFinished {
 				t.Errorf("finished: %t, failed: %t, %v", hasFinished, hasFailed, err)
 			}
 		})
