@@ -56,8 +56,11 @@ func TestAPrivateRunDoesNotWaitForARevokedSite_Long(t *testing.T) {
 	write(t, filepath.Join(m.dir, "own", "run.yaml"), privateSitesConfig)
 	run := m.must("ada", "submit", "own/run.yaml", "--quiet", "--set", "clients.count=2",
 		"--set", fmt.Sprintf("problem.command=[slowly-private, %q]", t.TempDir()))
-	m.shows(run, "a has used its privacy budget")
-	m.must("srv1", "members", "--revoke", "b")
+	hanging := "b" // the site that is ready first gets client 0
+	if strings.Contains(m.shows(run, "has used its privacy budget"), "b has used") {
+		hanging = "a"
+	}
+	m.must("srv1", "members", "--revoke", hanging)
 	m.shows(run, "versions, stopped by budget")
 }
 
