@@ -39,7 +39,8 @@ class Squares(weir.Trainer):
         return {"w": w}, weir.Report(losses.mean(), len(losses), len(errors), ess=len(losses) / 2)
 
     def evaluate(self, model):
-        return {"loss": float(model["w"] @ model["w"])}
+        errors = np.concatenate([x @ model["w"] - y for x, y in map(make_data, range(4))])
+        return {"loss": float(np.mean(errors**2))}
 
 
 class Model(torch.nn.Module):
