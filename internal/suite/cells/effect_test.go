@@ -38,6 +38,7 @@ var contexts = slices.Concat([]Cell{
 	{"aggregate.kind": "fedavg", "clients.concurrency": "2", "selection.kind": "heteroselect", "compress.kind": "topk"},
 	{"aggregate.kind": "fedavg", "clients.concurrency": "2", "compress.kind": "topk", "selection.adapt_density": "true"},
 	{"aggregate.kind": "fedbuff", "aggregate.size": "2"},
+	{"aggregate.kind": "fedbuff", "aggregate.size": "2", "staleness.factors": "[1, 0.5]"}, // a Flower app's own policy is synchronous
 	{"aggregate.kind": "fedavg", "aggregate.quorum": "0.5"},
 	{"aggregate.kind": "fedavg", "compress.kind": "topk"},
 	{"aggregate.kind": "co2", "outer.phi": "0.001"},
