@@ -164,8 +164,8 @@ func (n *node[T]) listSilentNodes() string {
 }
 
 // needsFinalEvaluationLocked reports whether the run has stopped and a worker still has to evaluate
-// the final model.
+// the final model. A finished run has written its rows, so a later leader cannot see that evaluation.
 func (n *node[T]) needsFinalEvaluationLocked() bool {
-	return n.leader.Load() != nil && n.problem == nil && n.state.Ledger.Stopped() != "" &&
+	return n.leader.Load() != nil && n.problem == nil && n.state.Ledger.Stopped() != "" && !n.state.Finished &&
 		!n.evalQueue.isEvaluatedLocked(n.state.Model.Newest().Number)
 }

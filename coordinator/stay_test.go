@@ -41,6 +41,38 @@ func TestNodesStay(t *testing.T) {
 	})
 }
 
+// A worker that has missed the end of the run exits, although the leader that had the final model
+// evaluated is gone.
+func TestWorkerEndsUnderANewLeaderOfAFinishedRun(t *testing.T) {
+	cfg := loadConfig(t, small, "stop.versions=100")
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, cfg, 3)
+		l.tune = func(c *Config) { c.Stay = true }
+		l.begin(map[string][]uint32{"worker-1": {0, 1, 2}, "worker-2": {3, 4, 5}})
+		time.Sleep(5 * time.Second) // the run has begun
+		l.partition("worker-2")
+		l.expectExit("worker-1", l.workers["worker-1"], nil)
+		time.Sleep(time.Minute)
+		first := l.leader()
+		l.kill(first)
+		l.startNode(first)
+		l.heal()
+		select {
+		case err := <-l.workers["worker-2"].done:
+			if err != nil {
+				t.Error(err)
+			}
+		case <-time.After(time.Minute):
+			t.Error("worker-2 still waits")
+			l.stop("worker-2")
+		}
+		for _, id := range l.ids {
+			l.stop(id)
+		}
+		l.all.Wait()
+	})
+}
+
 // A node that is started again after the run, without the others, ends by itself with its record.
 func TestFinishedNodeEndsAlone(t *testing.T) {
 	cfg := loadConfig(t, small, "stop.versions=20")
