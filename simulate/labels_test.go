@@ -135,7 +135,7 @@ func (s slowData) durations(seed uint64) string {
 // knows returns a function that measures accuracy on the test samples with labels below 5, and on
 // the others.
 func (s slowData) knows(t *testing.T, set *dataset.Set) func(x []float32) (low, high float64) {
-	n, err := network.MLP{Hidden: []int{s.hidden}}.New(set)
+	n, err := network.MLP{Hidden: []int{s.hidden}, Activation: network.ReLU}.New(set)
 	if err != nil {
 		t.Fatal(err)
 	}
