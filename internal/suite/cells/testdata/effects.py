@@ -18,8 +18,8 @@ STEPS = 2  # of a script's round, unless the config has local.steps
 def make_data(client):
     """Returns unequal amounts of data. Client 3 has the least, and by far the largest loss."""
     random = np.random.default_rng(client)
-    x = random.normal(size=((90, 70, 50, 40)[client], 40))
-    noise = (0.1, 0.2, 0.3, 10)[client] * random.normal(size=len(x))
+    x = random.normal(size=((90, 70, 50, 40, 60)[client], 40))  # the fifth arrives late
+    noise = (0.1, 0.2, 0.3, 10, 0.2)[client] * random.normal(size=len(x))
     return x.astype("float32"), (x[:, client] + noise).astype("float32")
 
 
