@@ -156,6 +156,9 @@ func (m *team) start(name string, args ...string) {
 	}
 	c := m.command(name, args...)
 	c.Stderr = log
+	// Linux shares the cores among sessions, and each run's process has its own. In the test's session, a server would
+	// share one part with all sites.
+	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := c.Start(); err != nil {
 		m.t.Fatal(err)
 	}
