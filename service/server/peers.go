@@ -30,7 +30,8 @@ func DetectPeer(ctx context.Context, me service.Member) (ip string, err error) {
 	defer l.Close()
 	listening, stop := context.WithTimeout(ctx, peerDetectionTimeout)
 	defer stop()
-	context.AfterFunc(listening, func() { l.Close() })
+	// A Close in another goroutine could still hold the port when the server opens it again.
+	context.AfterFunc(listening, func() { l.(*net.TCPListener).SetDeadline(time.Now()) }) //nolint:errcheck // fails only if closed
 	found := make(chan string, 1)
 	for {
 		conn, err := l.Accept()
