@@ -172,6 +172,13 @@ func TestASiteDecides_Long(t *testing.T) {
 		m.must("a", "allow", regexp.MustCompile(`weir allow (\w+)`).FindStringSubmatch(shown)[1])
 	}
 
+	// A refused run waits ten seconds for a change of mind. On a slow machine it has failed before the stop.
+	stopRefused := func(run string) {
+		if out, err := m.command("ada", "stop", run).CombinedOutput(); err != nil && !strings.Contains(string(out), run+" failed: a refused") {
+			t.Fatalf("weir stop %s: %v: %s", run, err, out)
+		}
+	}
+
 	// The server changes a byte while the site is away.
 	m.kill("a")
 	run := submit()
@@ -183,7 +190,7 @@ func TestASiteDecides_Long(t *testing.T) {
 	if exists(filepath.Join(m.dir, "a/site/runs/1/submitted")) {
 		t.Error("it has unpacked them")
 	}
-	m.must("ada", "stop", run)
+	stopRefused(run)
 
 	m.shows(submit(), "a is reviewing a new program")
 	allow()
@@ -216,7 +223,7 @@ func TestASiteDecides_Long(t *testing.T) {
 		m.rules("a", "data: shared\n"+rules)
 		run = m.submit()
 		m.shows(run, want)
-		m.must("ada", "stop", run)
+		stopRefused(run)
 	}
 
 	// Built-in models read the site's data sets, and no other file. A fault in the rules changes
