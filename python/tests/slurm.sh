@@ -14,6 +14,7 @@ hostname localhost
 ip link set lo up
 ip address add 10.9.0.1/32 dev lo # without it, Slurm's resolver finds no address at all
 
+# The spool holds Unix sockets, whose paths have at most 107 bytes: too few for a folder of pytest.
 cat >"$SLURM_CONF" <<END
 ClusterName=test
 SlurmctldHost=localhost(127.0.0.1)
@@ -31,7 +32,7 @@ ReturnToService=2
 SchedulerParameters=sched_interval=1,batch_sched_delay=0
 SlurmdParameters=config_overrides
 StateSaveLocation=$PWD/slurm/state
-SlurmdSpoolDir=$PWD/slurm/spool-%n
+SlurmdSpoolDir=/run/spool-%n
 SlurmdPidFile=/run/slurmd-%n.pid
 SlurmdLogFile=$PWD/slurm/slurmd-%n.log
 SlurmctldLogFile=$PWD/slurm/slurmctld.log
