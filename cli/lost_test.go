@@ -143,6 +143,8 @@ func (l *loss) damage() {
 func (l *loss) obey(node, said string) {
 	l.t.Helper()
 	switch {
+	case strings.Contains(said, "start the nodes that are down"): // it offers a rescue only if their folders are lost
+		l.start(node)
 	case strings.Contains(said, "weir nodes rescue"): // the others have lost what this one has
 		for _, id := range l.nodes {
 			l.kill(id)
@@ -154,8 +156,6 @@ func (l *loss) obey(node, said string) {
 			l.remove(id)
 		}
 		l.start(l.nodes...)
-	case strings.Contains(said, "start the nodes that are down"):
-		l.start(node)
 	case strings.Contains(said, "remove its folder") || strings.Contains(said, "remove this folder") ||
 		strings.Contains(said, "move the folder away"):
 		l.remove(node)
