@@ -165,17 +165,33 @@ var floods = slices.Concat(requests, []attack{
 	{"stalled readers", (*mallory).stall},
 })
 
-// aside has this process, and so mallory, take no time from the cluster: as if on another machine.
+// aside lowers the priority of this process until the test ends, so that mallory takes no time from
+// the cluster: as if on another machine. The processes of later tests would inherit the priority,
+// and only root can raise it again.
 func aside(t *testing.T) {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Log("mallory takes time from the cluster: the test does not run as root")
+		return
+	}
+	setNiceValue(t, "19")
+	t.Cleanup(func() { setNiceValue(t, "0") })
+}
+
+// setNiceValue sets the nice value of every thread of this process.
+func setNiceValue(t *testing.T, value string) {
 	t.Helper()
 	threads, err := os.ReadDir("/proc/self/task")
 	if err != nil {
-		t.Log("mallory takes time from the cluster: ", err)
+		t.Log("the priority is unchanged: ", err)
+		return
 	}
+	args := []string{"-n", value, "-p"}
 	for _, thread := range threads {
-		if out, err := exec.Command("renice", "-n", "19", "-p", thread.Name()).CombinedOutput(); err != nil {
-			t.Logf("mallory takes time from the cluster: %s", out)
-		}
+		args = append(args, thread.Name())
+	}
+	if out, err := exec.Command("renice", args...).CombinedOutput(); err != nil {
+		t.Logf("renice: %v: %s", err, out)
 	}
 }
 
