@@ -48,7 +48,9 @@ func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message
 			return
 		}
 		if refusal := n.joinPolicy.findRefusal(h); refusal.Refused != "" {
-			l.rejectWorker(h, m.Reply, refusal)
+			if n.joinPolicy.isRefusalFinal(h) { // otherwise the worker's next heartbeat gets the reply
+				l.rejectWorker(h, m.Reply, refusal)
+			}
 			return
 		}
 		l.runOnLoop(ctx, func() {

@@ -32,6 +32,13 @@ func (j *joinPolicy) findRefusal(h *protocol.Hello) protocol.Sync {
 	return protocol.Sync{}
 }
 
+// isRefusalFinal reports whether a refusal holds under the newest user list. Nodes apply a new list
+// at different moments, so a new worker may connect through another node before this one knows it.
+// The list may also have been applied since the refusal was found.
+func (j *joinPolicy) isRefusalFinal(h *protocol.Hello) bool {
+	return j.cfg.Keys == nil || !j.cfg.Keys.Users.HasPendingChange() && j.findRefusal(h).Refused != ""
+}
+
 // isSentBy reports whether m was sent by the named worker. With keys, names are valid subject
 // tokens and NATS has authenticated the sender. Without keys, a name may contain characters that
 // its subject token does not.
@@ -78,7 +85,8 @@ func (j *joinPolicy) rejectionReason(h *protocol.Hello) string {
 			return fmt.Sprintf("client %d: the run has clients 0 to %d", m.Client, j.cfg.Run.Clients.Capacity()-1)
 		}
 		if j.cfg.Keys != nil && !j.cfg.Keys.Users.HostsClient(h.Worker, m.Client) {
-			return fmt.Sprintf("client %d is not assigned to this worker in the user list created by weir keys", m.Client)
+			return fmt.Sprintf("client %d is not assigned to this worker in the user list created by weir keys: "+
+				"run weir keys add, and copy the users.json files that it lists to the nodes", m.Client)
 		}
 		if named[m.Client] || !m.Sound() || !h.Covers(m.Client) {
 			return fmt.Sprintf("client %d is listed twice or out of range, or its round duration %v is invalid", m.Client, time.Duration(m.Cycle))

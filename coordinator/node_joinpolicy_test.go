@@ -1,10 +1,16 @@
 package coordinator
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"weir/config"
+	"weir/keys"
 	"weir/problem"
 	"weir/protocol"
 	"weir/replica"
@@ -30,4 +36,64 @@ func TestJoinPolicyNamesWhatDoesNotMatch(t *testing.T) {
 			t.Errorf("refused with %q, want %q", got, want)
 		}
 	}
+}
+
+// A worker that starts right after weir keys add can reach the leader before the leader has applied
+// its new list. It joins then. Without a new list, or with a corrupt one, it is refused.
+func TestANewWorkerWaitsForTheLeadersUserList(t *testing.T) {
+	cfg := loadConfig(t, `
+problem: {kind: none, dim: 10}
+clients: {count: 2, concurrency: 0, speed: {kind: fixed, median: 1s}}
+aggregate: {kind: fedavg}
+stop: {versions: 5}
+`)
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, cfg, 1)
+		dir := filepath.Join(t.TempDir(), "keys")
+		cluster := config.Cluster{
+			Nodes:   []config.Node{{ID: "node-1", Host: "127.0.0.1"}},
+			Workers: []config.Worker{{ID: "old", Clients: config.NewClientIDs([]uint32{0})}},
+		}
+		if _, err := keys.Make(dir, cluster, time.Hour); err != nil {
+			t.Fatal(err)
+		}
+		folder, err := keys.Load(filepath.Join(dir, "node-1"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.tune = func(c *Config) { c.Keys = folder }
+		l.begin(map[string][]uint32{"old": {0}})
+
+		list := filepath.Join(dir, "node-1", "users.json")
+		original, err := os.ReadFile(list)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, text := range []string{"[", string(original)} {
+			if err := os.WriteFile(list, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			l.startWorker("new", 1)
+			select {
+			case err := <-l.workers["new"].done:
+				if err == nil || !strings.Contains(err.Error(), "run weir keys add") {
+					t.Fatalf("a worker that is not listed ends with %v", err)
+				}
+			case <-time.After(time.Minute):
+				t.Fatal("a worker that is not listed is not refused")
+			}
+		}
+
+		cluster.Workers = append(cluster.Workers, config.Worker{ID: "new", Clients: config.NewClientIDs([]uint32{1})})
+		if _, err := keys.Add(dir, cluster, time.Hour, nil); err != nil {
+			t.Fatal(err)
+		}
+		l.startWorker("new", 1)
+		time.Sleep(3 * time.Second)
+		go folder.Users.Watch(t.Context(), func(error) {})
+		l.end()
+		if s := l.summary("node-1"); s.Clients != 2 || s.Versions != 5 {
+			t.Errorf("%d clients made %d versions", s.Clients, s.Versions)
+		}
+	})
 }

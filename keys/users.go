@@ -21,14 +21,14 @@ import (
 // refused, even with a certificate that the authority signed. So removing an entry revokes keys and
 // certificates.
 type Users struct {
-	path        string
-	node        string // the node that uses this list
-	lastContent []byte // the file's content at the last successful read
-	current     atomic.Pointer[userIndex]
+	path    string
+	node    string // the node that uses this list
+	current atomic.Pointer[userIndex]
 }
 
 // userIndex is one version of users.json, indexed for lookups.
 type userIndex struct {
+	text              []byte
 	all               []User
 	certificates      map[string]bool             // fingerprints of the nodes' certificates
 	operatorTokenHash string                      // SHA-256 of the operator's token
@@ -77,20 +77,35 @@ func (u *Users) Watch(ctx context.Context, onChange func(error)) {
 
 // reload reads users.json and reports whether it has changed.
 func (u *Users) reload() (bool, error) {
-	text, err := readFile(u.path)
-	if err != nil || u.current.Load() != nil && bytes.Equal(text, u.lastContent) {
-		return false, err
+	l, err := u.readChangedList()
+	if l != nil {
+		u.current.Store(l)
 	}
-	l := &userIndex{certificates: map[string]bool{}, workerClients: map[string]config.ClientIDs{}}
+	return l != nil, err
+}
+
+// HasPendingChange reports whether users.json holds a valid list that Watch has not applied yet.
+func (u *Users) HasPendingChange() bool {
+	l, err := u.readChangedList()
+	return err == nil && l != nil
+}
+
+// readChangedList returns the list in users.json, or nil if it is the current one.
+func (u *Users) readChangedList() (*userIndex, error) {
+	text, err := readFile(u.path)
+	if current := u.current.Load(); err != nil || current != nil && bytes.Equal(text, current.text) {
+		return nil, err
+	}
+	l := &userIndex{text: text, certificates: map[string]bool{}, workerClients: map[string]config.ClientIDs{}}
 	if err := json.UnmarshalStrict(bytes.NewReader(text), &l.all); err != nil {
-		return false, fmt.Errorf("%s: %w", u.path, err)
+		return nil, fmt.Errorf("%s: %w", u.path, err)
 	}
 	listsThisNode := false
 	for _, user := range l.all {
 		listsThisNode = listsThisNode || user.Role == Node && user.Name == u.node
 		switch {
 		case user.Role == Node && user.Certificate == "", user.Role == Operator && user.Token == "":
-			return false, fmt.Errorf("%s: has no credentials for %s, since an older weir created it; create new keys with `weir keys make`", u.path,
+			return nil, fmt.Errorf("%s: has no credentials for %s, since an older weir created it; create new keys with `weir keys make`", u.path,
 				user.Name)
 		case user.Role == Node:
 			l.certificates[user.Certificate] = true
@@ -101,11 +116,9 @@ func (u *Users) reload() (bool, error) {
 		}
 	}
 	if !listsThisNode {
-		return false, fmt.Errorf("%s: does not list the node %s: copy the users.json that `weir keys` created for it", u.path, u.node)
+		return nil, fmt.Errorf("%s: does not list the node %s: copy the users.json that `weir keys` created for it", u.path, u.node)
 	}
-	u.lastContent = text
-	u.current.Store(l)
-	return true, nil
+	return l, nil
 }
 
 // errRevoked is the error for a certificate that the CA signed but users.json does not list.
