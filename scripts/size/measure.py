@@ -11,6 +11,7 @@ node or a worker takes more than five times the model. With --model it loads the
 import argparse
 import contextlib
 import json
+import os
 import subprocess
 import sys
 import tempfile
@@ -105,7 +106,9 @@ def measure_run(folder: Path, args: argparse.Namespace) -> list[str]:
     run = folder / "run"
     command = [binary(), "up", str(folder / "run.yaml"), "--out", str(run)]
     command += ["--workers", str(args.sites), "--coordinators", str(args.nodes)]
-    with subprocess.Popen([*command, *(f"--set={s}" for s in args.set)]) as process:
+    # By default freed pages stay resident until the kernel needs them, and would count as used.
+    env = os.environ | {"GODEBUG": "madvdontneed=1"}
+    with subprocess.Popen([*command, *(f"--set={s}" for s in args.set)], env=env) as process:
         peaks, total = watch_memory(process, run)
     if process.returncode != 0:
         return [f"weir up ended with status {process.returncode}"]
