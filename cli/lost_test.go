@@ -62,6 +62,7 @@ func (l *loss) happens(kind, when string) {
 	}
 	l.kill(l.away)
 	l.commits(20)
+	committed := l.led().Version
 	if when == "before" {
 		l.kill(l.leader)
 	}
@@ -89,7 +90,7 @@ func (l *loss) happens(kind, when string) {
 	}
 	l.while(8 * time.Second)
 	l.start(l.leader)
-	l.recover()
+	l.recover(committed)
 }
 
 func (l *loss) remove(node string) {
@@ -166,9 +167,10 @@ func (l *loss) obey(node, said string) {
 }
 
 // recover waits until the run continues with all nodes, and does meanwhile what nodes that end say is
-// to be done.
-func (l *loss) recover() {
-	before := l.status().Version
+// to be done. The run must pass the version that was committed before the loss: a node with a shorter
+// log may lead for a moment, and reports the others as followers until it misses them.
+func (l *loss) recover(committed uint64) {
+	before := max(committed, l.status().Version)
 	l.await("the run to go on with all nodes", func() bool {
 		for _, node := range l.nodes {
 			if !l.ended(node) {

@@ -116,8 +116,9 @@ func TestRescue_Long(t *testing.T) {
 	}
 	m.start(left)
 	m.commits(5)
+	committed := m.led().Version
 	m.start(m.others(left)...)
-	l.recover()
+	l.recover(committed)
 	m.stop()
 	m.nothingLost()
 }
