@@ -144,13 +144,23 @@ func (e *MemoryEndpoint) AppendEntries(
 	if handler == nil || c.PrevLogEntry != 0 || len(c.Entries) != 0 || c.LeaderCommitIndex != 0 {
 		return e.InmemTransport.AppendEntries(id, to, c, r)
 	}
+	return sendHeartbeat(handler, c, r)
+}
+
+// sendHeartbeat uses a node's fast path. It times out as on a real network, because a raft that is
+// shutting down does not answer.
+func sendHeartbeat(handler func(raft.RPC), c *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	answer := make(chan raft.RPCResponse, 1)
 	handler(raft.RPC{Command: c, RespChan: answer})
-	got := <-answer
-	if heard, ok := got.Response.(*raft.AppendEntriesResponse); ok {
-		*r = *heard
+	select {
+	case got := <-answer:
+		if heard, ok := got.Response.(*raft.AppendEntriesResponse); ok {
+			*r = *heard
+		}
+		return got.Error
+	case <-time.After(peerTimeout):
+		return errUnreachable
 	}
-	return got.Error
 }
 
 // SetHeartbeatHandler sets the fast path for heartbeats, as raft's TCP transport has one.
