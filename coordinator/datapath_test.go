@@ -121,6 +121,9 @@ stop: {versions: %d}`, dim, workers, versions+1), c.set)
 				if want := workers * versions * c.bytesPerVersion; total > want*13/10 || m.servedBytes[""] > total/20 {
 					t.Errorf("the workers need about %d bytes, and have downloaded %v", want, m.servedBytes)
 				}
+				if c.oldNode != "" && m.servedBytes[""] > 0 {
+					t.Errorf("two nodes can make an offer directly, and the routes have carried %d bytes", m.servedBytes[""])
+				}
 				for _, id := range l.ids {
 					if id != c.oldNode+c.brokenNode && m.servedBytes[id] < total/5 {
 						t.Errorf("%s has served too little: %v", id, m.servedBytes)

@@ -96,8 +96,10 @@ func (l *downloadLink) requestOffer(
 	var answer []byte
 	var node *downloadNode
 	var began time.Time
-	// A lost connection sends the request to another node first, since the routes may lead to the lost one.
-	for attempt := 0; attempt == 0 || attempt < len(l.picker.nodes) && errors.Is(err, transport.ErrNoResponders); attempt++ {
+	// After a lost connection or a node of an earlier release, another node is asked first: the routes may
+	// lead to the same one, and add a hop.
+	needsOffer := func() bool { return !o.isDirect && (err == nil || errors.Is(err, transport.ErrNoResponders)) }
+	for attempt := 0; attempt == 0 || attempt < len(l.picker.nodes) && needsOffer(); attempt++ {
 		if began, node = time.Now(), l.picker.pickNode(conn); node == nil {
 			break
 		}
@@ -110,7 +112,7 @@ func (l *downloadLink) requestOffer(
 			node.pauseFor(legacyNodePause)
 		}
 	}
-	if !o.isDirect && (err == nil || errors.Is(err, transport.ErrNoResponders)) {
+	if needsOffer() {
 		began = time.Now()
 		answer, err = l.request(ctx, conn, s.Fetch(), protocol.Encode(w), l.requestTimeout())
 	}
