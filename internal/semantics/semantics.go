@@ -90,7 +90,7 @@ const (
 	HeldOutNeedsContrast Behaviour = Release040
 	// RecordedNormBound writes the norm bound that a simulation uses into its config.yaml.
 	RecordedNormBound Behaviour = Release040
-	// PacedPipelines starts a pipelined round of a synchronous policy exactly one version behind.
+	// PacedPipelines starts a pipelined round of a synchronous policy at most one version behind.
 	PacedPipelines Behaviour = Release040
 	// LossForUnknownRMS selects clients by their mean loss if they report no root mean square.
 	LossForUnknownRMS Behaviour = Release040
