@@ -28,6 +28,8 @@ const (
 	RulesV4 Rules = semantics.Release030
 	// RulesV5 is the semantics version of release 0.4.0.
 	RulesV5 Rules = semantics.Release040
+	// RulesV6 is the semantics version of release 0.5.0.
+	RulesV6 Rules = semantics.Release050
 	// NewestRules is the semantics version of new runs.
 	NewestRules Rules = semantics.Newest
 )

@@ -12,9 +12,10 @@ const (
 	Release030 = 4
 	Release040 = 5
 	Release050 = 6
+	Release060 = 7
 
 	// Newest is the semantics version of new runs.
-	Newest = Release050
+	Newest = Release060
 )
 
 // Behaviour is something that runs do from a semantics version on. Its value is that version.
@@ -116,7 +117,7 @@ const (
 	UnreadKeyWarnings Behaviour = Release040
 )
 
-// The behaviours that release 0.5.0 introduces.
+// The behaviours that release 0.5.0 introduced.
 const (
 	// StatedFedBuff closes a window at aggregate.size if the config names fedbuff, whatever the size.
 	StatedFedBuff Behaviour = Release050
@@ -142,4 +143,10 @@ const (
 	RealTrainerSpeeds Behaviour = Release050
 	// ExportedThreadLimits keeps a trainer's threads within OMP_NUM_THREADS and the like.
 	ExportedThreadLimits Behaviour = Release050
+)
+
+// The behaviours that release 0.6.0 introduces.
+const (
+	// AutoWindow provides aggregate.window: auto.
+	AutoWindow Behaviour = Release060
 )

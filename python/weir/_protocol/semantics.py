@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-_RELEASE_020, _RELEASE_030, _RELEASE_040, _RELEASE_050 = 3, 4, 5, 6
-NEWEST = _RELEASE_050
+_RELEASE_020, _RELEASE_030, _RELEASE_040, _RELEASE_050, _RELEASE_060 = 3, 4, 5, 6, 7
+NEWEST = _RELEASE_060
 
 
 def _since(first: int) -> range:
