@@ -10,7 +10,7 @@ import (
 // FedFix is the policy that commits all buffered updates at fixed intervals:
 // docs/aggregation.md#fedfix.
 type FedFix struct {
-	Window Window `yaml:"window" doc:"aggregation interval: a duration, or median for the median of the clients' cycle times"`
+	Window Window `yaml:"window" doc:"aggregation interval: a duration; median for the median of the clients' cycle times; or auto for a part of that median, measured throughout the run"`
 }
 
 var fedFixKind = kind.Kind[Policy]{
@@ -19,19 +19,24 @@ var fedFixKind = kind.Kind[Policy]{
 }
 
 // Period implements Timed.
-func (f FedFix) Period() int64 { return int64(f.Window) }
+func (f FedFix) Period() int64 {
+	if f.Window == AutoWindow {
+		return 0
+	}
+	return int64(f.Window)
+}
 
 // Every implements Timed.
 func (FedFix) Every(period int64) Policy { return FedFix{Window(period)} }
 
 // Full implements Policy. While the interval is still unknown, a window closes once as many updates
 // have arrived as clients are training. That takes about the median cycle time.
-func (f FedFix) Full(arrived, awaited int) bool { return f.Window == 0 && arrived >= awaited }
+func (f FedFix) Full(arrived, awaited int) bool { return f.Period() == 0 && arrived >= awaited }
 
 // Due implements Policy. It returns the next multiple of the interval, so commit times do not
 // drift.
 func (f FedFix) Due(opened int64) int64 {
-	if f.Window == 0 {
+	if f.Period() == 0 {
 		return Never
 	}
 	return (opened/int64(f.Window) + 1) * int64(f.Window)
@@ -59,28 +64,39 @@ func (f FedFix) Participation(each []float64, p Population) bool {
 // times.
 type Window int64
 
+// AutoWindow is the interval that follows the measured cycle times throughout a run:
+// docs/aggregation.md#the-automatic-window.
+const AutoWindow Window = math.MaxInt64
+
 func (w Window) String() string {
-	if w == 0 {
+	switch w {
+	case 0:
 		return "median"
+	case AutoWindow:
+		return "auto"
 	}
 	return kind.Duration(w).String()
 }
 
 // Pattern returns a regular expression for the values that are not plain numbers.
-func (Window) Pattern() string { return "median|" + kind.Duration(0).Pattern() }
+func (Window) Pattern() string { return "median|auto|" + kind.Duration(0).Pattern() }
 
 // MarshalText implements encoding.TextMarshaler.
 func (w Window) MarshalText() ([]byte, error) { return []byte(w.String()), nil }
 
-// UnmarshalText parses a duration or the word "median".
+// UnmarshalText parses a duration or one of the words "median" and "auto".
 func (w *Window) UnmarshalText(b []byte) error {
-	if string(b) == "median" {
+	switch string(b) {
+	case "median":
 		*w = 0
+		return nil
+	case "auto":
+		*w = AutoWindow
 		return nil
 	}
 	var d kind.Duration
 	if err := d.UnmarshalText(b); err != nil {
-		return errors.New("must be a duration such as 30s, or median (of the clients' cycle times)")
+		return errors.New("must be a duration such as 30s, or median (of the clients' cycle times), or auto")
 	}
 	if d == 0 {
 		return errors.New("must be longer than zero (try 30s, or median)")

@@ -17,7 +17,7 @@ func (c *Config) memorySettings() updatememory.Settings {
 	return updatememory.Settings{
 		SemanticsVersion: uint8(c.Rules), Memory: c.Aggregate.Memory, Synchronous: aggregate.Rounds(c.Aggregate.Policy),
 		Clients: c.Clients, Concurrency: c.Concurrency, Sparse: c.Density > 0 && c.Density < 1,
-		GrowsConcurrency: c.GrowsConcurrency,
+		GrowsConcurrency: c.GrowsConcurrency, UsesGap: c.Staleness.UsesGap(),
 	}
 }
 

@@ -69,6 +69,9 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	l.resizeClient(c)
 	k.lastDecodedSeq = c.Seq
 	l.updateClientStats(c, round)
+	if l.autoWindow != nil {
+		l.autoWindow.recordCycle(c.Client, c.Time-round.assignTime)
+	}
 	d.Staleness = l.version - c.Base
 	d.FromSlowClient = l.memory.RecordDecoded(c.Client, d.Staleness)
 	scaling := l.observeNorms(&c)
@@ -147,6 +150,9 @@ func (l *Ledger) checkNormBound(k *clientState, norm float64, base uint64) bool 
 // addToWindow computes the aggregation weight of an update and appends it to the open window.
 func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 	k.phase = awaitingCommit
+	if l.autoWindow != nil {
+		l.autoWindow.scheduleDeadline(l.windowOpenTime, c.Time)
+	}
 	l.refreshWeigher(0)
 	age := staleness.Age{Versions: d.Staleness}
 	if l.modelPath != nil {
@@ -156,7 +162,7 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 		age.Effective = c.Value
 	}
 	committed, windows := l.participationCounts(int(c.Client))
-	discount := l.config.Staleness.Rule.Factor(age)
+	discount := l.memory.DiscountUpdate(c.Client, l.config.Staleness.Rule, age)
 	weight, part := l.weigher.Weight(aggregate.Update{
 		Client:    int(c.Client),
 		Share:     l.dataShareInWindow(c.Client),
@@ -198,6 +204,9 @@ func (l *Ledger) population() aggregate.Population {
 	// A selection program may prefer any client, so the rates must be counted under it too.
 	isIrregular := l.config.Dropouts || l.config.separates() || l.config.Selection.UsesProgram()
 	p := aggregate.Population{Concurrency: min(l.countSlots(), len(l.clients)), Dropouts: isIrregular}
+	if l.autoWindow != nil { // the rates are counted by versions, which no change of speed distorts
+		return p
+	}
 	cycles := make([]float64, len(l.clients))
 	for i := range l.clients {
 		if l.clients[i].declaredCycleTime <= 0 {

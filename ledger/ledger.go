@@ -33,6 +33,7 @@ type Ledger struct {
 	// nextPeriodEstimateWindow is the windowCount at which commitPeriod is estimated again. It is 0
 	// if the period is configured, or derived from declared cycle times.
 	nextPeriodEstimateWindow uint64
+	autoWindow               *autoWindow // nil unless aggregate.window is auto; commitPeriod then stays 0
 	started                  bool
 	stopReason               string
 
@@ -100,6 +101,7 @@ func New(c Config) (*Ledger, error) {
 		period = t.Period()
 	}
 	l.setCommitPeriod(period)
+	l.autoWindow = newAutoWindow(&c)
 	_, l.updateNorms.Differences = c.Aggregate.Memory.(aggregate.MeanMemory)
 	l.updateNorms.Lenient = semantics.Has(c.Rules, semantics.NormBoundAllowsSize)
 	l.synchronous = aggregate.Rounds(l.policy)
@@ -154,7 +156,12 @@ func (l *Ledger) commitAndAssign(d *Decision, c Command) {
 	if l.sealState == sealedWhenFull || l.sealState == sealedAtDeadline {
 		return
 	}
-	isFull := d.Commit == nil && len(l.windowUpdates) > 0 && l.policy.Full(len(l.windowUpdates), l.activeClientCount)
+	isFull := d.Commit == nil && len(l.windowUpdates) > 0
+	if l.autoWindow != nil {
+		isFull = isFull && l.autoWindow.isFull(len(l.windowUpdates), l.activeClientCount, l.countSlots())
+	} else {
+		isFull = isFull && l.policy.Full(len(l.windowUpdates), l.activeClientCount)
+	}
 	if isFull && !l.extendFullWindow(c.Time) {
 		if l.trySealWindow(sealedWhenFull, c.Time) {
 			return

@@ -81,6 +81,9 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.quorum > 0 || l.config.groupsArrivals() {
 		w.putUints(uint64(l.graceDeadline))
 	}
+	if l.autoWindow != nil {
+		l.autoWindow.appendSnapshot(&w)
+	}
 	if l.discountsLearningRate() {
 		w.putUints(math.Float64bits(l.undiscountedWeight))
 	}
@@ -171,6 +174,9 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	}
 	if l.quorum > 0 || l.config.groupsArrivals() {
 		l.graceDeadline = int64(r.Uint64())
+	}
+	if l.autoWindow != nil {
+		l.autoWindow.restoreSnapshot(&r, len(l.clients))
 	}
 	l.undiscountedWeight = 0
 	if l.discountsLearningRate() {

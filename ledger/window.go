@@ -31,7 +31,7 @@ func (l *Ledger) start(now int64) {
 	}
 	l.started, l.windowOpenTime = true, now
 	switch {
-	case !l.hasTimedPolicy() || l.commitPeriod > 0:
+	case !l.hasTimedPolicy() || l.commitPeriod > 0 || l.autoWindow != nil:
 	case len(l.population().Cycles) > 0:
 		l.setCommitPeriod(l.medianCycleTime(now))
 	default:
@@ -75,12 +75,17 @@ func (l *Ledger) medianCycleTime(now int64) int64 {
 			known = append(known, cycle)
 		}
 	}
-	n := len(known)
+	return findMedian(known)
+}
+
+// findMedian sorts times and returns their median, or 0 if there are none.
+func findMedian(times []int64) int64 {
+	n := len(times)
 	if n == 0 {
 		return 0
 	}
-	slices.Sort(known)
-	return known[(n-1)/2] + (known[n/2]-known[(n-1)/2])/2
+	slices.Sort(times)
+	return times[(n-1)/2] + (times[n/2]-times[(n-1)/2])/2
 }
 
 // isRoundOpen reports whether a synchronous round is in progress, during which no further client is
@@ -103,7 +108,12 @@ func (l *Ledger) startGraceOnQuorum(now int64) {
 }
 
 // windowDeadline returns the time at which the open window closes, or aggregate.Never.
-func (l *Ledger) windowDeadline() int64 { return min(l.policy.Due(l.windowOpenTime), l.graceDeadline) }
+func (l *Ledger) windowDeadline() int64 {
+	if l.autoWindow != nil {
+		return l.autoWindow.deadline
+	}
+	return min(l.policy.Due(l.windowOpenTime), l.graceDeadline)
+}
 
 // tick closes the window if its deadline has passed. An empty window produces no version, but
 // counts as elapsed. An empty synchronous round stays open.
@@ -169,6 +179,9 @@ func (l *Ledger) commitWindow(d *Decision, now int64) {
 	l.windowUpdates, l.spareUpdates = l.spareUpdates[:0], l.windowUpdates
 	l.weightNormaliser, l.undiscountedWeight, l.carriedOverUpdateCount = 0, 0, 0
 	l.windowOpenTime, l.graceDeadline = now, aggregate.Never
+	if l.autoWindow != nil {
+		l.autoWindow.closeWindow(l.countSlots(), (*memoryView)(l).IsPresent)
+	}
 	if l.hasFrozenTotal() {
 		l.windowTotalSamples = 0
 	}
@@ -223,6 +236,9 @@ func (l *Ledger) Due() int64 {
 func (l *Ledger) Period() int64 {
 	if !l.hasTimedPolicy() {
 		return 0
+	}
+	if l.autoWindow != nil {
+		return l.autoWindow.period
 	}
 	return l.commitPeriod
 }

@@ -147,6 +147,12 @@ const (
 
 // The behaviours that release 0.6.0 introduces.
 const (
+	// GapWithMemory provides staleness.kind: gap beside an update memory.
+	GapWithMemory Behaviour = Release060
+	// ShortWindowWarning warns of a written window that gives most updates a weight above 1.
+	ShortWindowWarning Behaviour = Release060
+	// RecordedDownloadLag measures how far the published model lags behind the exact one.
+	RecordedDownloadLag Behaviour = Release060
 	// AutoWindow provides aggregate.window: auto.
 	AutoWindow Behaviour = Release060
 )

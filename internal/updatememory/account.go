@@ -16,6 +16,7 @@ type Settings struct {
 	Concurrency      int
 	GrowsConcurrency bool // clients that join later train besides the others
 	Sparse           bool // an update has only some of the coordinates
+	UsesGap          bool // the staleness rule discounts by the distance that the model has moved
 }
 
 // HasAdaptiveStep reports whether the step size adapts. Synchronous rounds do not need that: each
@@ -103,6 +104,7 @@ type Account struct {
 	scale      aggregate.Stride // the step scale
 	endsPeriod bool             // the newest commit ends a period, after which the step scale adapts
 	slow       slowClients
+	penalty    gapPenalty
 	release030 release030State
 
 	// progress and window are those of the commit in progress.
@@ -153,6 +155,7 @@ func (a *Account) RecordCommit(scale, rate, fastFraction float64, now int64) Wei
 		MemorySamples: a.memoryDivisor(), FastSamples: float64(a.terms.fastSamples),
 		Uptake: a.settings.Uptake(), Fresh: a.rule.freshWeight(a, scale),
 	}
+	a.penalty.closeWindow()
 	if len(a.terms.byClient) == 0 {
 		return w
 	}

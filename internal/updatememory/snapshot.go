@@ -11,10 +11,14 @@ import (
 // storedFloats lists the floating-point fields that a snapshot stores if the run tracks terms.
 func (a *Account) storedFloats() []*float64 {
 	old := &a.release030
-	return []*float64{
+	all := []*float64{
 		&a.terms.cumulativeWeight, &a.terms.cumulativeFastWeight, &a.slow.reuse, &old.fastReuse,
 		&a.slow.fastCosine, &a.slow.spentBudget, &old.periodStepSum, &old.maxGradientNorm, &old.displacement,
 	}
+	if a.penalisesGaps() {
+		all = append(all, &a.penalty.usualGap, &a.penalty.samples, &a.penalty.discountedSamples)
+	}
+	return all
 }
 
 // AppendSnapshot appends the account's state to dst.

@@ -46,7 +46,7 @@ func (adaptiveScale) freshWeight(a *Account, step float64) float64 {
 	}
 	weight := min(1, float64(step*max(a.memory.Fresh, share)))
 	weight += float64(max(0, step-weight) * share * a.settings.Uptake())
-	return a.raiseForSlowClients(weight/step, step)
+	return a.raiseForSlowClients(float64(weight*a.penalty.computeMeanDiscount())/step, step)
 }
 
 func (r adaptiveScale) observeModel(a *Account, m Model) {
@@ -101,9 +101,12 @@ func (constantScale) nextStep(a *Account) (step, fastStep float64) {
 	return a.memory.Step.Of(len(a.window), a.activeClients(), a.measureDominantReuse()), 0
 }
 
-func (constantScale) freshWeight(a *Account, _ float64) float64 { return a.memory.Fresh }
-func (constantScale) observeModel(*Account, Model)              {}
-func (constantScale) adaptScale(*Account, float64)              {}
+func (constantScale) freshWeight(a *Account, _ float64) float64 {
+	return float64(a.memory.Fresh * a.penalty.computeMeanDiscount())
+}
+
+func (constantScale) observeModel(*Account, Model) {}
+func (constantScale) adaptScale(*Account, float64) {}
 
 // measureDominantReuse returns how many times the model would apply the dominant client's last update,
 // at step size 1, before that client's next update arrives. It returns 0 if no client is dominant.
