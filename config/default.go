@@ -88,6 +88,9 @@ func resolve(file string, given settings) (Config, *decoder) {
 		if c.hasUpdateMemory() && c.isFeedbackRedundant(c.Compress.Feedback, given) {
 			c.Compress.Feedback = compress.EF21{ServerMemory: compress.ServerMemory{Memory: "mean", Budget: compress.PerClient.Budget}}
 		}
+		if c.hasOwnedBlocks() && c.Compress.Feedback == defaultEControl {
+			c.Compress.Feedback = compress.Forget{}
+		}
 		c.Compress.Headroom = c.Selection.Headroom()
 		next := c.deriveDefaults(given)
 		if maps.EqualFunc(implied, next, func(a, b setting) bool { return a.rawValue == b.rawValue }) {
@@ -336,6 +339,12 @@ func (c *Config) deriveCompressionDefaults(d impliedDefaults) {
 	}
 	d.addImpliedSettings(newCause("compress.kind is lossy"), "compress.feedback=ec")
 }
+
+// defaultEControl resolves to the feedback forget if clients own blocks, for blockEControlReason.
+var defaultEControl = compress.EControl{ServerMemory: compress.PerClient}
+
+const blockEControlReason = "that is econtrol with eta 0: a client's published block is its estimate, " +
+	"so its next update already includes the compression error"
 
 // deriveBlockDefaults adds the defaults for clients that each own a block of the model, as in
 // waterfill. All clients take part, updates are applied at full weight, and error feedback is not

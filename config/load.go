@@ -264,9 +264,10 @@ func (s settings) readMachines(file string) (*fleet.Machines, error) {
 }
 
 // resolvePath returns path, the value of key, relative to the working directory. Paths from the
-// config file and from defaults are relative to the file's folder.
+// config file and from defaults are relative to the file's folder. A built-in config has no folder
+// that its user knows, so its defaults, such as a trainer's folder, are relative to the working directory.
 func (s settings) resolvePath(file, key, path string) string {
-	if filepath.IsAbs(path) || s[key].setFlagArgument != "" {
+	if filepath.IsAbs(path) || s[key].setFlagArgument != "" || !s.has(key) && isUnpackedBuiltIn(file) {
 		return path
 	}
 	return filepath.Join(filepath.Dir(file), path)

@@ -94,7 +94,7 @@ var methodTitles = map[string]string{
 	"compress.feedback=ec": "error feedback", "compress.feedback=econtrol": "EControl", "compress.feedback=ef21": "EF21",
 	"compress.feedback=ef21m": "EF21 and momentum", "compress.feedback=none": "no error feedback",
 	"compress.feedback=forget": "no error feedback",
-	"staleness.kind=gap":       "CO2's gap penalty",
+	"staleness.kind=gap":       "gap penalty after CO2",
 	"outer.kind=sgd":           "outer SGD", "outer.kind=nesterov": "outer Nesterov momentum", "outer.kind=adam": "FedAdam",
 	"outer.kind=co2": "CO2's outer momentum", "outer.kind=heloco": "HeLoCo", "outer.kind=halpern": "Halpern iteration",
 	"selection.kind=program": "own selection function", "staleness.kind=table": "staleness discount from a table",
@@ -130,13 +130,21 @@ func (c Config) listMethods() (all []Method) {
 	}
 	add(true, "aggregate", c.describePolicy())
 	add(true, "local", c.describeLocalTraining())
-	add(!c.Compress.Lossless(), "compress", c.describeCompressor("compress")+" with "+c.nameMethod("compress.feedback", "feedback %s"))
+	add(!c.Compress.Lossless(), "compress", c.describeCompressor("compress")+" with "+c.describeFeedback())
 	add(true, "compress.down", c.describeDownloads())
 	add(c.lookupText("staleness.kind") != "constant", "staleness", c.nameMethod("staleness.kind", "%s staleness discount"))
 	add(c.Outer.Optimiser != outer.Default && c.Uses("outer.kind"), "outer", c.nameMethod("outer.kind", "outer %s"))
 	add(c.lookupText("selection.kind") != "random", "selection", c.nameMethod("selection.kind", "selection by %s"))
 	add(c.Privacy.Enabled(), "privacy", "differential privacy for each "+c.lookupText("privacy.kind"))
 	return all
+}
+
+// describeFeedback names the error feedback. That of clients with their own blocks is always forget.
+func (c Config) describeFeedback() string {
+	if c.hasOwnedBlocks() {
+		return "EControl (eta 0)"
+	}
+	return c.nameMethod("compress.feedback", "feedback %s")
 }
 
 // describeDownloads names the compression of versions, or returns "" if there is none.
@@ -165,7 +173,8 @@ func (c Config) describePolicy() string {
 	add(size == "1", "1 update a version")
 	add(size != "" && size != "1", size+" updates a version")
 	add(window == "median", "a version every median round")
-	add(window != "" && window != "median", "a version every "+window)
+	add(window == "auto", "a window that follows the rounds")
+	add(window != "" && window != "median" && window != "auto", "a version every "+window)
 	add(c.isOn("aggregate.quorum"), "quorum "+c.lookupText("aggregate.quorum"))
 	add(c.isOn("aggregate.deadline"), "deadline "+c.lookupText("aggregate.deadline"))
 	add(c.hasUpdateMemory(), "update memory")

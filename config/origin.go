@@ -77,6 +77,8 @@ func (c Config) traceSettings() (all []tracedSetting) {
 			s.Origin, s.Reason, s.isRoutine = kind.OriginImplied, "clients.file lists that many", true
 		} else if key == "compress.feedback" && explicit[key].rawValue == "none" && s.Value != "none" {
 			s.Origin, s.Reason = kind.OriginImplied, "aggregate.memory is mean and needs it, although nothing is compressed"
+		} else if key == "compress.feedback" && explicit[key].rawValue == "econtrol" && s.Value == "forget" {
+			s.Origin, s.Reason = kind.OriginImplied, blockEControlReason
 		} else if explicit.has(key) {
 			s.Origin = kind.OriginWritten
 		}

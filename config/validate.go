@@ -129,10 +129,21 @@ func (c *validator) checkOwnedBlocks() {
 	c.require(linear, "outer.kind", "must be sgd %san update is the block's new value, not a gradient", why)
 	c.require(!linear || o.LearningRate() <= 1, "outer.lr", "must be at most 1 %sit acts as the relaxation factor", why)
 	c.require(c.Local.Pipeline == 0, "local.pipeline", "must be 0 %sa round must start from a model that has the client's last update", why)
+	if c.hasUpdateMemory() && c.isExplicit("aggregate.memory") {
+		c.addError("aggregate.memory", "must be none %sthe model itself holds every client's last update", why)
+		return
+	}
+	if f, isEControl := c.Compress.Feedback.(compress.EControl); isEControl && f != defaultEControl {
+		c.require(f.Eta == 0, "compress.eta", "must be auto, which means 0 %sthe next update already includes the error, "+
+			"so feeding it back too converges more slowly and publishes invalid values, such as negative powers", why)
+		c.require(f.ServerMemory == compress.PerClient, c.firstExplicitKey("compress.memory", "compress.budget"),
+			"must be unset %sthe published block is EControl's estimate, so the server stores no other", why)
+		return
+	}
 	c.require(
 		c.Compress.Feedback == (compress.Forget{}),
 		"compress.feedback",
-		"must be forget %sthe next update already includes the compression error",
+		"must be forget %sthe next update already includes the compression error (a config may also write econtrol)",
 		why,
 	)
 }
@@ -303,9 +314,9 @@ func (c *validator) checkUpdateMemory() {
 		"must be share with %s: clients are weighted by their data, regardless of speed", cause,
 	)
 	c.require(
-		c.Staleness.Rule == staleness.Constant{},
+		c.Staleness.Rule == staleness.Constant{} || c.Staleness.UsesGap(),
 		"staleness.kind",
-		"must be constant with %s: the update memory already accounts for stale updates", cause,
+		"must be constant or gap with %s: the update memory already accounts for the usual staleness", cause,
 	)
 }
 

@@ -1,7 +1,9 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 
 	"weir/aggregate"
 	"weir/outer"
@@ -74,7 +76,25 @@ func (c Config) Warnings() []error {
 			warn("aggregate.grace", "has no effect without a quorum (try aggregate.quorum=0.8)")
 		}
 	}
+	if versions, density := c.predictVersions(), c.Compress.Versions().Density(); versions > 0 && density > 0 && versions*density < 1 {
+		warn("compress.down.density", "the run ends by version %.0f, when at most %.3g%% of the saved parameters can have been trained "+
+			"(try a higher density, or compress.down.format int8 alone, at the price of larger downloads)", versions, 100*versions*density)
+	}
 	return all
+}
+
+// predictVersions returns the number of versions after which the run stops at the latest, or 0 if
+// the config does not tell.
+func (c Config) predictVersions() float64 {
+	if c.Evaluate.Only {
+		return 0
+	}
+	updatesPerVersion := max(1, aggregate.Quota(c.Aggregate.Policy))
+	if c.Aggregate.Policy == (aggregate.FedAvg{}) && c.Clients.Dropout == 0 {
+		updatesPerVersion = min(c.InFlight(), c.CountContributors())
+	}
+	written, byRounds := float64(c.Stop.Versions), math.Ceil(float64(c.MaxUpdates())/float64(updatesPerVersion))
+	return min(cmp.Or(written, byRounds), cmp.Or(byRounds, written))
 }
 
 // Warnings returns an *Error for each setting that is valid but probably a mistake. An even number

@@ -72,6 +72,7 @@ func TestSimulatorAndClusterAgree(t *testing.T) {
 		{"aggregate={kind: fedavg, quorum: 0.5}", "staleness.cutoff=1"},
 		{"aggregate={kind: fedbuff, size: 3}", "staleness={kind: polynomial}"},
 		{"aggregate={kind: fedfix, window: 700ms}", "clients.concurrency=6"},
+		{"aggregate={kind: fedfix, window: auto, memory: mean}", "staleness.kind=gap", "compress={kind: topk, down: {kind: topk}}"},
 		{"aggregate={kind: fedbuff, size: 2}", "compress={kind: topk, density: 0.1, values: int8, feedback: ec}"},
 		{"aggregate={kind: fedfix, window: 1s}", "compress={kind: topk, density: 0.05, values: fp32, feedback: econtrol}"},
 		{"aggregate={kind: fedbuff, size: 2}", "stop={versions: 60, target: {metric: test_accuracy, value: 0.6}}"},

@@ -105,10 +105,12 @@ func TestPreAggregationChangesNoBit(t *testing.T) {
 	for sets, dim := range map[string]int{
 		"seed=1":                70_000, // the default, with its memory; a sum has several frames
 		"aggregate.kind=fedavg": 50,
-		"name=dominant aggregate.kind=fedbuff aggregate.memory=mean aggregate.size=4":     50, // client 0 counts as slow, and is logged alone
-		"aggregate.combine=clip aggregate.size=3 aggregate.separation=2":                  50,
-		"aggregate.kind=fedavg aggregate.memory=mean outer.kind=adam":                     50,
-		"aggregate.kind=fedbuff aggregate.size=4 clients.concurrency=5 staleness.max=1":   50,
+		"name=dominant aggregate.kind=fedbuff aggregate.memory=mean aggregate.size=4":   50, // client 0 counts as slow, and is logged alone
+		"aggregate.combine=clip aggregate.size=3 aggregate.separation=2":                50,
+		"aggregate.kind=fedavg aggregate.memory=mean outer.kind=adam":                   50,
+		"aggregate.kind=fedbuff aggregate.size=4 clients.concurrency=5 staleness.max=1": 50,
+		"aggregate.window=auto": 50,
+		"aggregate.window=1s aggregate.memory=mean staleness.kind=gap":                    50,
 		"aggregate.kind=fedfix aggregate.window=1s staleness.kind=gap":                    50,
 		"aggregate.kind=fedbuff aggregate.size=5 compress.kind=topk compress.feedback=ec": 1 << 18, // sparse updates wait for their version
 	} {

@@ -194,6 +194,11 @@ func FixStep(c config.Config, step float64) string {
 		suggestOverridesIfValid(c, effect, "aggregate", "kind=fedbuff", "memory=mean", set))
 }
 
+// FollowRounds suggests a window that is measured in the clients' rounds.
+func FollowRounds(c config.Config) string {
+	return suggestOverrideIfValid(c, "aggregate.window=auto", "follows the rounds")
+}
+
 // avoidLargeWeights suggests an update memory instead of unbiased weights. These can give a slow
 // client's update a weight far above 1, for which a lower learning rate is a poor remedy.
 func avoidLargeWeights(c config.Config) string {

@@ -28,6 +28,22 @@ func DownloadLess(c config.Config) string {
 	return RoundVersions(c)
 }
 
+// PublishAll suggests downloads that hold every step, for a published model that lags behind.
+func PublishAll(c config.Config) string {
+	sets := []string{"kind=identity"}
+	if !c.Compress.Down.Format.RoundsVersions() {
+		sets = append(sets, "format=int8")
+	}
+	const effect = "publishes every step" + PricePrefix + "larger downloads"
+	// A density that was given with --set rules out a kind without one.
+	return cmp.Or(suggestOverridesIfValid(c, effect, "compress.down", sets...), suggestOverrideIfValid(c, "compress.down.density=1", effect))
+}
+
+// StopRounding suggests exact versions, for steps that are smaller than their format's precision.
+func StopRounding(c config.Config) string {
+	return suggestOverrideIfValid(c, "compress.down.format=plain", "keeps small steps"+PricePrefix+"larger downloads of a whole model")
+}
+
 // RoundVersions suggests a format that makes the download of a whole model smaller.
 func RoundVersions(c config.Config) string {
 	const effect = "sends a whole model in a quarter of the bytes" + PricePrefix + "8-bit versions"

@@ -216,13 +216,15 @@ func TestWhatDoesNotFitIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for set, want := range map[string]string{
-		"aggregate.weights=share":    "must be block when each client owns a block of the model",
-		"outer.kind=nesterov":        "must be sgd when each client owns a block of the model: an update is the block's new value, not a gradient",
-		"outer.lr=1.5":               "must be at most 1 when each client owns a block of the model: it acts as the relaxation factor",
-		"compress.feedback=econtrol": "must be forget when each client owns a block of the model: the next update already includes the compression error",
-		"problem.measured=0":         "must be above 0 and at most 1",
-		"problem.noise=-1":           "must not be negative",
-		"problem.kind=quadratic":     "", // the weights follow the kind
+		"aggregate.weights=share":                    "must be block when each client owns a block of the model",
+		"outer.kind=nesterov":                        "must be sgd when each client owns a block of the model: an update is the block's new value, not a gradient",
+		"outer.lr=1.5":                               "must be at most 1 when each client owns a block of the model: it acts as the relaxation factor",
+		"compress={feedback: econtrol, eta: 0.1}":    "negative powers",
+		"compress={feedback: econtrol, budget: 1MB}": "compress.budget: must be unset",
+		"compress.feedback=ec":                       "must be forget when each client owns a block of the model: the next update already includes the compression error",
+		"problem.measured=0":                         "must be above 0 and at most 1",
+		"problem.noise=-1":                           "must not be negative",
+		"problem.kind=quadratic":                     "", // the weights follow the kind
 	} {
 		_, err := config.Load(path, []string{set})
 		if want == "" && err == nil {

@@ -106,6 +106,9 @@ func NewGenerator(base ...string) (g *Generator, untested []string) {
 		if d.Name == "clients.arrivals" {
 			choices = []string{"[3]"}
 		}
+		if d.Name == "aggregate.window" {
+			choices = []string{"auto"}
+		}
 		for _, choice := range choices {
 			if !g.addLevel(&d, choice) {
 				untested = append(untested, d.Name+"="+choice)
