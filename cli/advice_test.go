@@ -123,6 +123,15 @@ var hints = []hint{
 		says:  "aggregate.quorum=0.5 closes rounds without its",
 		less:  timeAVersion,
 	},
+	{sets: []string{"aggregate={kind: fedfix, window: 1ms}"}, says: "aggregate.window=auto follows", less: finalLoss},
+	{
+		sets: []string{inRounds, "compress.down={kind: topk, density: 0.005}"},
+		says: "compress.down.density=1 publishes", less: finalLoss,
+	},
+	{
+		sets: []string{inRounds}, more: "compress: {down: {kind: topk, density: 0.005}}",
+		says: "compress.down.kind=identity compress.down.format=int8 publishes", less: finalLoss,
+	},
 	{sets: []string{straggler, inRounds}, says: "aggregate.quorum=0.8 closes rounds", less: timeAVersion},
 	{
 		sets: []string{"clients.count=4", "clients.concurrency=4", "clients.durations=[1, 1, 9, 9]", inRounds, "aggregate.quorum=0.75"},

@@ -195,6 +195,7 @@ func (c *launchKubernetesCmd) Run(term console.Terminal) error {
 	if err != nil {
 		return err
 	}
+	printWarnings(term, cfg)
 	c.warnOfImageNeeds(term, cfg)
 	return c.createLaunch(term, s, plan, project)
 }
@@ -218,10 +219,11 @@ func (c *launchSlurmCmd) Run(term console.Terminal) error {
 		return err
 	}
 	s := launch.Spec{Kind: launch.SlurmRun, Nodes: c.Nodes, Data: data, SbatchOptions: c.Sbatch}
-	_, plan, project, err := c.planRun(&s)
+	cfg, plan, project, err := c.planRun(&s)
 	if err != nil {
 		return err
 	}
+	printWarnings(term, cfg)
 	if c.Parameters == 0 { // Slurm enforces the request, so an assumption could kill the job
 		s.Needs.WorkerMemory = 0
 	}
@@ -242,6 +244,7 @@ func (c *launchSSHCmd) Run(term console.Terminal) error {
 	if err != nil {
 		return err
 	}
+	printWarnings(term, cfg)
 	if c.Nodes == 0 {
 		if c.Nodes = 1; len(c.Machines) >= 3 {
 			c.Nodes = 3

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"weir/cli/internal/display"
+	"weir/coordinator"
 	"weir/internal/capacity"
 	"weir/internal/supervise"
 	"weir/worker"
@@ -73,6 +74,9 @@ func (c supervisorEventCore) Write(entry zapcore.Entry, fields []zapcore.Field) 
 	}
 	if entry.LoggerName == capacity.LogName {
 		c.reportEvent(supervise.Event{Kind: supervise.Capacity, Message: entry.Message})
+	}
+	if entry.LoggerName == coordinator.SettingsLogName {
+		c.reportEvent(supervise.Event{Kind: supervise.HarmfulSetting, Message: entry.Message})
 	}
 	if supervise.IsDiskFull(cause) {
 		c.reportEvent(supervise.Event{Kind: supervise.DiskFull})

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"weir/aggregate"
 	"weir/cli/console"
@@ -132,7 +133,10 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 		fmt.Fprintf(out, "  %-19s %s\n", "clipped", report.DescribeClipping(s.Clipping))
 	}
 	if s.WindowSeconds > 0 {
-		fmt.Fprintf(out, "  %-19s %s between commits\n", "window", console.FormatSeconds(s.WindowSeconds))
+		fmt.Fprintf(out, "  %-19s %s between commits\n", "window", formatWindow(s.WindowSeconds))
+	}
+	if lag := s.DownloadLag; lag != nil && lag.Distance > 0 {
+		fmt.Fprintf(out, "  %-19s %.0f%% of the distance that the server's model has travelled\n", "download lag", 100*lag.Fraction)
 	}
 	if c, err := report.Compare([]*record.Loaded{l}, nil); err == nil && c.Runs[0].DescribeBottleneck() != "" {
 		fmt.Fprintf(out, "  %-19s %s\n", "waited", c.Runs[0].DescribeBottleneck())
@@ -161,6 +165,15 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 		fmt.Fprintln(out, "next: "+cmp.Or(next, suggestFlowerNextCommand(j), suggestNextCommand(j)))
 	}
 	return nil
+}
+
+// formatWindow keeps the milliseconds of a window, which the user may have written.
+func formatWindow(seconds float64) string {
+	d := time.Duration(seconds * float64(time.Second)).Round(time.Millisecond)
+	if d > time.Second && d < time.Minute && d%time.Second != 0 {
+		return d.String()
+	}
+	return console.FormatSeconds(seconds)
 }
 
 // formatCompression says how much the run's compressors have saved, or returns "".

@@ -91,6 +91,13 @@ func (v *VersionCodec[T]) RoundVersion(x []T) {
 	}
 }
 
+// RoundParameters is RoundVersion for finite trainable parameters that start at a multiple of 32.
+func (v *VersionCodec[T]) RoundParameters(x []T) {
+	if r, rounds := v.Whole.segments[0].coder.(roundedCoder[T]); rounds {
+		r.roundValues(x)
+	}
+}
+
 // AppendWholeVersion appends the frames of a whole version, which must be rounded, to dst. It returns
 // ErrNotFinite if a value is NaN or infinite.
 func (v *VersionCodec[T]) AppendWholeVersion(dst []byte, version uint64, x []T) (_ []byte, err error) {

@@ -15,6 +15,9 @@ import (
 	"weir/report"
 )
 
+// SettingsLogName names the logger of warnings about a setting that is harming the run.
+const SettingsLogName = "settings"
+
 // Apply implements raft.FSM. It applies one committed raft entry, which holds a batch of entries.
 func (n *node[T]) Apply(l *raft.Log) any {
 	n.mu.Lock()
@@ -98,7 +101,11 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 			return err
 		}
 	}
-	if e.Warning != "" {
+	switch e.Warning {
+	case "":
+	case n.state.Journal.WindowCheck.Warning:
+		n.log.Named(SettingsLogName).Warn(e.Warning)
+	default:
 		n.log.Warn(e.Warning)
 	}
 	if l := n.leader.Load(); l != nil {

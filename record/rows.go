@@ -121,8 +121,9 @@ type Summary struct {
 	Staleness      StalenessSummary       `json:"staleness"`
 	Bias           Bias                   `json:"bias"`
 	Time           TimeShares             `json:"time"`
-	Feedback       *Feedback              `json:"feedback,omitempty"` // nil without compression
-	Clipping       *Clipping              `json:"clipping,omitempty"` // nil unless the aggregation function scales weights
+	Feedback       *Feedback              `json:"feedback,omitempty"`     // nil without compression
+	Clipping       *Clipping              `json:"clipping,omitempty"`     // nil unless the aggregation function scales weights
+	DownloadLag    *DownloadLag           `json:"download_lag,omitempty"` // nil if downloads are exact
 	Outer          OuterSteps             `json:"outer"`
 	Theta          []float64              `json:"theta,omitempty"`
 	XStarDistance  *float64               `json:"x_star_distance,omitempty"`
@@ -132,6 +133,15 @@ type Summary struct {
 	Nodes          []Node                 `json:"nodes,omitempty"`   // a cluster's nodes, sorted by name
 	Events         []Event                `json:"events,omitempty"`  // in chronological order
 	Build          string                 `json:"build,omitempty"`   // version of the weir binary that wrote the record
+}
+
+// DownloadLag says how far the published model, which is the saved one, is behind the server's exact
+// model. The distances are L2 norms over the trainable parameters.
+type DownloadLag struct {
+	Distance  float64 `json:"distance"`  // between the published model and the exact one, rounded to compress.down.format
+	Rounding  float64 `json:"rounding"`  // the error of that rounding
+	Travelled float64 `json:"travelled"` // between the exact model and version 0; an estimate for a large model
+	Fraction  float64 `json:"fraction"`  // Distance / Travelled
 }
 
 // Unfinished is a client's round that was still in progress when the run ended.

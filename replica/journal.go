@@ -78,6 +78,9 @@ type Journal struct {
 	Work             []LocalWork // by client; trailing zeros omitted
 	Dropouts         uint64      // number of simulated rounds that were lost to a dropout
 
+	WindowCheck WindowCheck
+	LagMeter    LagMeter
+
 	Machines   Machines // empty in a simulation
 	HasOverlap bool     // clients train during their transfers, which therefore have no times
 
@@ -282,7 +285,11 @@ func (j *Journal) recordVersion(c *ledger.Commit, m ledger.Motion, wallSeconds f
 			}
 		}
 		forgotten := forgottenClientsWarning(j.Exhausted.keepAbsent(c.Forgotten), c.Version, j.Warnings)
-		for _, warning := range []string{j.Balance.addCommit(c), j.Steps.addStep(m, &row), forgotten} {
+		imbalance := ""
+		if !j.WindowCheck.isMostlyHeavy() { // otherwise the sum of the weights is only a symptom
+			imbalance = j.Balance.addCommit(c)
+		}
+		for _, warning := range []string{imbalance, j.Steps.addStep(m, &row), forgotten} {
 			if warning != "" {
 				j.Warnings = append(j.Warnings, warning)
 			}

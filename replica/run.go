@@ -86,7 +86,13 @@ func (r *Run[T]) Evaluates(c *ledger.Commit) bool {
 // Version records the version that c produced, or the initial model if c is nil. wall is the
 // wall-clock time since the run began, in seconds.
 func (r *Run[T]) Version(c *ledger.Commit, wall float64) (record.VersionRow, error) {
-	return r.Journal.recordVersion(c, r.Model.Motion(), wall, r.Evaluates(c))
+	j := r.Journal
+	if c == nil {
+		j.LagMeter = startLagMeter(r.Model, &r.config)
+	} else if warning := j.WindowCheck.addCommit(c, r.Model.Motion().Rate, r.Ledger, &r.config); warning != "" {
+		j.Warnings = append(j.Warnings, warning)
+	}
+	return j.recordVersion(c, r.Model.Motion(), wall, r.Evaluates(c))
 }
 
 // Evaluated records a version's evaluation, and returns the command to apply next: a stop after

@@ -335,8 +335,8 @@ func (s *State[T]) recordDecision(e *Effect, c ledger.Command, d *ledger.Decisio
 	row, err := s.Version(d.Commit, toSeconds(c.Time))
 	s.versionRow = row
 	e.Version = &s.versionRow
-	if n := len(s.Journal.Warnings); n > warnings {
-		e.Warning = s.Journal.Warnings[n-1]
+	if len(s.Journal.Warnings) > warnings {
+		e.Warning = s.Journal.Warnings[warnings]
 	}
 	return err
 }

@@ -47,7 +47,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		s.Clocks = append(s.Clocks, record.NewClock(c))
 	}
 	j.Machines.addToSummary(&s)
-	s.Clipping = r.summariseClipping()
+	s.Clipping, s.DownloadLag = r.summariseClipping(), measureLag(j.LagMeter, r.Model)
 	r.summariseClassification(&s)
 	noise, _ := r.Model.NoisePlan() // none without client-level privacy
 	s.Privacy = r.config.PrivacyStatement(e.Kind == "cluster", noise)
@@ -132,7 +132,8 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 			noProgressWarning(s, r.config), lossIncreaseWarning(s, r.config), r.worseThanInitialWarning(s),
 		), r.solePredictionWarning(s))
 	}
-	all = append(all, r.unknownMetricWarning(), r.unusedRoundsWarning(committed), largeDownloadsWarning(s.Bytes, r.config))
+	all = append(all, r.unknownMetricWarning(), r.unusedRoundsWarning(committed), largeDownloadsWarning(s.Bytes, r.config),
+		downloadLagWarning(s, r.config))
 	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
 }
 

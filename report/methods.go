@@ -91,7 +91,11 @@ func (l loadedRun) describeUploads() string {
 }
 
 func (l loadedRun) describeDownloads() string {
-	return describeSavedBytes("Downloaded", l.Summary.Bytes.Down, l.Summary.Bytes.DownUncompressed)
+	text := describeSavedBytes("Downloaded", l.Summary.Bytes.Down, l.Summary.Bytes.DownUncompressed)
+	if lag := l.Summary.DownloadLag; lag != nil && lag.Distance > 0 {
+		text += " The saved model lags behind the server's by " + chart.Percent(lag.Fraction) + " of the distance travelled."
+	}
+	return strings.TrimSpace(text)
 }
 
 // describeResidualTrend compares the clients' error-feedback residuals in the third and the last quarter

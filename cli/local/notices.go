@@ -30,7 +30,7 @@ type notifier struct {
 	mu                 sync.Mutex
 	lastDiskFullNotice time.Time
 	shownErrors        map[string]bool // the trainer errors shown so far, without their numbers
-	shownNeeds         []string        // the Capacity messages shown so far, without their numbers
+	shownMessages      []string        // the other messages shown so far, without their numbers
 }
 
 // handleEvent shows an event of the named process, unless it repeats an earlier one.
@@ -45,9 +45,9 @@ func (n *notifier) handleEvent(name string, e supervise.Event) {
 		}
 	case supervise.TrainerError:
 		n.showTrainerErrorLocked(name, e)
-	case supervise.Capacity: // all nodes, and all workers, need about the same
-		if key := digitsPattern.ReplaceAllString(e.Message, ""); !slices.Contains(n.shownNeeds, key) {
-			n.shownNeeds = append(n.shownNeeds, key)
+	case supervise.Capacity, supervise.HarmfulSetting: // all nodes, and all workers, say about the same
+		if key := digitsPattern.ReplaceAllString(e.Message, ""); !slices.Contains(n.shownMessages, key) {
+			n.shownMessages = append(n.shownMessages, key)
 			n.notify(e.Message)
 		}
 	}

@@ -40,6 +40,8 @@ const (
 	TrainerError EventKind = "trainer_error"
 	// Capacity says how much memory and disk space a large run needs, or that the machine may lack them.
 	Capacity EventKind = "capacity"
+	// HarmfulSetting says that a setting is harming the run, which its user may want to stop.
+	HarmfulSetting EventKind = "harmful_setting"
 
 	// The Go runtime ends a process that panics with status 2, which is also ExitPermanent. These
 	// two events tell the cases apart. The Monitor consumes them.

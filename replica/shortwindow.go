@@ -1,0 +1,52 @@
+package replica
+
+import (
+	"fmt"
+	"time"
+
+	"weir/aggregate"
+	"weir/config"
+	"weir/config/advice"
+	"weir/internal/semantics"
+	"weir/ledger"
+)
+
+// A window is judged from minJudgedUpdates on. The counts are halved at maxJudgedUpdates, so rounds that
+// become slower late in a run are noticed too.
+const minJudgedUpdates, maxJudgedUpdates = 3, 64
+
+// WindowCheck warns if a written aggregate.window makes the server's steps too long. FedFix's unbiased
+// weight is about share * cycle / window, so the window acts as a learning rate. An update that weighs
+// over 1 moves the model further than its client has trained it.
+type WindowCheck struct {
+	Updates, HeavyUpdates int
+	Warning               string
+}
+
+// addCommit returns the warning when, for the first time, most of the recent updates weigh over 1.
+// outerRate is the commit's effective server learning rate, with which a user may have made up for the weights.
+func (w *WindowCheck) addCommit(commit *ledger.Commit, outerRate float64, l *ledger.Ledger, c *config.Config) string {
+	policy, _ := c.Aggregate.Policy.(aggregate.FedFix)
+	_, isUnbiased := c.Aggregate.Weights.(aggregate.Unbiased)
+	if policy.Period() == 0 || !isUnbiased || w.Warning != "" || !semantics.Has(c.Rules(), semantics.ShortWindowWarning) {
+		return ""
+	}
+	for _, u := range commit.Updates {
+		if w.Updates++; w.Updates == maxJudgedUpdates {
+			w.Updates, w.HeavyUpdates = w.Updates/2, w.HeavyUpdates/2
+		}
+		weight, cycle := commit.Weight(u), l.Standing(u.Client).Cycle
+		if !(weight*min(1, outerRate) > 1) || cycle <= policy.Period() {
+			continue
+		}
+		if w.HeavyUpdates++; w.Updates >= minJudgedUpdates && w.isMostlyHeavy() {
+			w.Warning = fmt.Sprintf("aggregate.window %s is too short for these rounds: by version %d most updates weigh over 1, "+
+				"so the model overshoots (client %d takes %s, and weighs %.3g)%s", policy.Window, commit.Version,
+				u.Client, time.Duration(roundTo3Digits(float64(cycle))), weight, advice.After("; ", advice.FollowRounds(*c)))
+			break
+		}
+	}
+	return w.Warning
+}
+
+func (w *WindowCheck) isMostlyHeavy() bool { return 2*w.HeavyUpdates > w.Updates }
