@@ -14,6 +14,7 @@ import (
 	"weir/cli/console"
 	"weir/cli/internal/flower"
 	"weir/config"
+	"weir/configs"
 )
 
 // The starter trainer that weir init writes, and its config.
@@ -29,7 +30,8 @@ type initCmd struct {
 }
 
 func (initCmd) Help() string {
-	return `Writes a ready-to-run config, and a PyTorch trainer with its config for you to edit. Existing files are never overwritten.
+	return `Writes a ready-to-run config, and a PyTorch trainer for you to edit, with two configs: train.yaml has the default policy, and
+train-thin-links.yaml the five methods for thin links. Existing files are never overwritten.
 In the folder of a Flower app, it writes only weir.yaml.
 
 Example:
@@ -64,5 +66,28 @@ func (c *initCmd) Run(term console.Terminal) error {
 next: %[4]s sim %[1]s    a built-in model
       %[4]s sim %[2]s         your own, in PyTorch: change %[3]s
 `, in("quickstart.yaml"), in("train.yaml"), in("train.py"), flower.WeirCommand(self))
+	thinLinks := in("train-thin-links.yaml")
+	if _, statErr := os.Lstat(thinLinks); err != nil || statErr == nil { // earlier releases accept a folder with this file
+		return err
+	}
+	if err := writeThinLinksConfig(thinLinks, trainConfig); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(term.Out, "      %s sim %s    also written: your own, with the five methods for thin links\n",
+		flower.WeirCommand(self), thinLinks)
 	return err
+}
+
+// writeThinLinksConfig writes the trainer's config with the method sections of the built-in thin-links.
+func writeThinLinksConfig(path, trainConfig string) error {
+	const methodsComment = "\n# The sections from here on"
+	builtIn, err := configs.Files.ReadFile("thin-links.yaml")
+	if err != nil {
+		return err
+	}
+	_, methods, _ := strings.Cut(string(builtIn), methodsComment)
+	own := slices.DeleteFunc(slices.Collect(strings.Lines(trainConfig)), func(line string) bool {
+		return strings.HasPrefix(line, "#") // it is about the default policy
+	})
+	return os.WriteFile(path, []byte(strings.Join(own, "")+methodsComment+methods), 0o666)
 }
