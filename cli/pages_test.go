@@ -38,6 +38,9 @@ var others = []other{
 	{`(sudo -u weir )?weir data get .*`, "TestScripts", "without a network"},
 	{`weir sim own\.yaml .*npz:own.npz .*`, "test_page", "with the page's Python"},
 	{`python scripts/finetunebench/.*`, "step lint", "which lints and type-checks it: the comparison takes six minutes"},
+	{`python scripts/(methodbench/compare|labnet/thinlinks)\.py .*`, "step lint", "which lints and type-checks them: each takes many minutes"},
+	{`weir \w+ examples/thin-links/.*`, "test_export_is_the_measured_model", "in the full tier, for one version"},
+	{`weir launch slurm train-thin-links\.yaml`, "TestScripts", "with a built-in model"},
 	{`weir sim sites\.yaml`, "test_multi_gpu_page", "in the full tier"},
 	{`sbatch .*`, "test_two_requeues_change_nothing", "in the full tier, without GPUs"},
 	{`weir sim digits\.yaml`, "test_agrees_on_the_solution", "with a whole trainer"},
@@ -64,6 +67,7 @@ var forms = []form{
 	{"papers", `weir sweep .*`, `$0 --seeds 1 --set stop.versions=2`},
 	{"python", `weir (sim|up) train\.yaml`, `$0 --set stop.versions=2`},
 	{"python", `python (tests/host\.py .*)`, `python "$$REPOSITORY"/python/$1`},
+	{"docs/thin-links", `weir (sim|up) .*`, `$0 --set stop.versions=2 --set problem.processes=1`},
 	{"train-pytorch", `weir sim .*`, `$0 --set stop.versions=2 --set problem.processes=1`},
 	// Importing transformers takes most of this page's time, so one process trains and loads.
 	{
@@ -283,7 +287,9 @@ var measuringPages = []string{
 }
 
 // pythonPages are the pages in docs that need PyTorch. The step python of .ci/run selects one by name.
-var pythonPages = []string{"docs/train-pytorch.md", "docs/fine-tune-hugging-face.md", "docs/consortium.md", "docs/flower.md"}
+var pythonPages = []string{
+	"docs/train-pytorch.md", "docs/fine-tune-hugging-face.md", "docs/consortium.md", "docs/flower.md", "docs/thin-links.md",
+}
 
 // TestPages runs what the pages tell people to type, in the order of each page.
 func TestPages(t *testing.T) {

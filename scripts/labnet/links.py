@@ -23,11 +23,17 @@ NODES = ["node-1", "node-2", "node-3"]
 Traffic = tuple[int, int]  # bytes up and down
 
 
-def create_network(workers: list[str], mbit: float) -> None:
+def enter_namespaces() -> None:
+    """Restarts this program with a network and mounts of its own, unless it has them."""
+    if "LINKS_UNSHARED" not in os.environ:
+        os.environ["LINKS_UNSHARED"] = "1"
+        os.execvp("unshare", ["unshare", "-nm", sys.executable, *sys.argv])
+
+
+def create_network(mbit_by_worker: dict[str, float]) -> None:
     """Connects a namespace for each host to one bridge."""
-    shape = f"root tbf rate {mbit}mbit burst 4kb latency 400ms"
     commands = ["mount -t tmpfs none /run", "ip link add name switch up type bridge"]
-    for i, host in enumerate(NODES + workers, 1):
+    for i, host in enumerate([*NODES, *mbit_by_worker], 1):
         commands += [
             f"ip netns add {host}",
             f"ip link add {host} up master switch type veth peer name eth0 netns {host}",
@@ -35,7 +41,8 @@ def create_network(workers: list[str], mbit: float) -> None:
             f"ip -n {host} link set eth0 up",
             f"ip -n {host} link set lo up",
         ]
-        if host in workers:
+        if mbit := mbit_by_worker.get(host):
+            shape = f"root tbf rate {mbit}mbit burst {max(4, mbit / 4):.0f}kb latency 400ms"
             commands += [
                 f"tc qdisc add dev {host} {shape}",
                 f"tc -n {host} qdisc add dev eth0 {shape}",
@@ -55,9 +62,15 @@ def write_cluster_file(workers: list[str]) -> None:
     subprocess.run([WEIR, "keys", "make", "cluster.yaml"], check=True, capture_output=True)
 
 
-def start_process(host: str, config: Path, flags: list[str]) -> subprocess.Popen[bytes]:
+def start_process(
+    host: str, config: Path, flags: list[str], emulate: bool = True
+) -> subprocess.Popen[bytes]:
     """Starts a node or a worker in its namespace."""
-    role = ["coordinator", "--log-level=debug"] if host in NODES else ["worker", "--emulate"]
+    role = (
+        ["coordinator", "--log-level=debug"]
+        if host in NODES
+        else ["worker", f"--emulate={str(emulate).lower()}"]
+    )
     command = ["ip", "netns", "exec", host, WEIR, *role, "--id", host, "--dir", host, *flags]
     command += [f"--config={config}", "--cluster=cluster.yaml", f"--keys=keys/{host}"]
     with Path(f"{host}.log").open("w") as log:
@@ -72,10 +85,10 @@ def await_log(text: str, count: int, deadline: float) -> None:
         time.sleep(0.02)
 
 
-def read_counters() -> Traffic:
-    """Returns what the workers' interfaces have carried so far."""
+def read_counters(prefix: str = "worker-") -> Traffic:
+    """Returns what the interfaces of the workers with a prefix have carried so far."""
     lines = Path("/proc/self/net/dev").read_text().replace(":", " ").splitlines()[2:]
-    rows = [r for r in map(str.split, lines) if r[0].startswith("worker-")]
+    rows = [r for r in map(str.split, lines) if r[0].startswith(prefix)]
     return sum(int(r[1]) for r in rows), sum(int(r[9]) for r in rows)
 
 
@@ -97,9 +110,7 @@ def main() -> None:
     parser.add_argument("--timeout", type=float, default=300, help="in seconds")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE")
     args = parser.parse_args()
-    if "LINKS_UNSHARED" not in os.environ:
-        os.environ["LINKS_UNSHARED"] = "1"
-        os.execvp("unshare", ["unshare", "-nm", sys.executable, *sys.argv])
+    enter_namespaces()
     config, workers = args.config.resolve(), [f"worker-{i + 1}" for i in range(args.workers)]
     args.folder.mkdir(parents=True)
     os.chdir(args.folder)
@@ -108,7 +119,7 @@ def main() -> None:
     link = f"--set=clients.link={{up: {args.mbit}Mbit, down: {args.mbit}Mbit, latency: 0s}}"
     subprocess.run([WEIR, "sim", config, *flags, link, "-q", "--out=sim"], check=True)
 
-    create_network(workers, args.mbit)
+    create_network(dict.fromkeys(workers, args.mbit))
     write_cluster_file(workers)
     flags += ["--set=clients.link={up: 0, down: 0, latency: 0s}", "--set=evaluate.by=node"]
     processes = [start_process(host, config, flags) for host in NODES + workers]
