@@ -153,6 +153,10 @@ const (
 	ShortWindowWarning Behaviour = Release060
 	// RecordedDownloadLag measures how far the published model lags behind the exact one.
 	RecordedDownloadLag Behaviour = Release060
+	// OriginInValues gives config.yaml the section origin, in place of comments that decide.
+	OriginInValues Behaviour = Release060
+	// DescribedPartitions adds the partition and the clients' names to a problem's description.
+	DescribedPartitions Behaviour = Release060
 	// AutoWindow provides aggregate.window: auto.
 	AutoWindow Behaviour = Release060
 )
