@@ -34,7 +34,7 @@ func (c Config) inheritUnsetKeys(run []byte, rules ledger.Rules) (Config, error)
 	if len(differs) == 0 {
 		return c, nil
 	}
-	stored := readSource(storedConfigName, run)
+	stored, _ := readConfigSource(storedConfigName, run)
 	if !c.isUnmodified() || len(stored.errs) > 0 {
 		return c, errors.New(differs[0])
 	}

@@ -122,7 +122,7 @@ func TestArgsHaveTheTypesOfTheirRules(t *testing.T) {
 	}
 	// 0.1.0 wrote 1000.0 for what it gave to trainers as 1000. A new run from its file gets that
 	// too.
-	stored := loadText(t, storedConfigName, string(loadText(t, "run.yaml", "problem: {kind: program, args: {rows: 1000.0}}").YAML()))
+	stored := loadText(t, storedConfigName, string(loadText(t, "run.yaml", "problem: {kind: program, args: {rows: 1000.0}}").Shared()))
 	if got := stored.Problem.Config.(program.Config).Args["rows"]; got != int64(1000) {
 		t.Errorf("from a config.yaml of 0.1.0: got %#v, want 1000", got)
 	}

@@ -83,35 +83,32 @@ func New(sets ...string) (Config, error) { return load("", nil, sets) }
 // ParseStored resolves the config.yaml of a run for describing and comparing it. It reads no other
 // file and validates nothing, so it serves a run from another machine too.
 func ParseStored(text []byte) (Config, error) {
-	file, marked, stored := readExplicitSettings(storedConfigName, text)
-	if count := readSource(storedConfigName, text).values["clients.count"]; file.values.has("clients.file") && count.node != nil {
+	file, stored := readConfigSource(storedConfigName, text)
+	count, isUnbounded := file.values["clients.count"], stored.isUnboundedSimulation(file.values)
+	if file.dropDefaults(stored); file.values.has("clients.file") && count.node != nil {
 		file.values["clients.count"] = count
 	}
 	c, r := resolve(storedConfigName, file.values)
-	c.origin = &origin{
-		file: storedConfigName, explicitSettings: file.values, fedBuffMeaning: readFedBuffMeaning(text, marked || stored),
-		isUnboundedSimulation: bytes.Contains(text, []byte("max_norm: 0 "+simulationDefaultMark)),
-	}
+	c.origin = &origin{file: storedConfigName, explicitSettings: file.values, fedBuffMeaning: stored.policy, isUnboundedSimulation: isUnbounded}
 	c.convertFreeFormValues(parseScalar)
-	return c.UnderRules(RulesOf(text)), joinErrors(append(file.errs, r.errs...))
+	return c.UnderRules(stored.rules), joinErrors(append(file.errs, r.errs...))
 }
 
-// readExplicitSettings parses a file, and drops the values that it marks as defaults. It reports
-// whether the file has such marks, and whether it is the config.yaml of a run.
-func readExplicitSettings(path string, text []byte) (file *source, marked, stored bool) {
-	file, marked = readSource(path, text), hasDefaultMarks(text)
-	if n := file.values[maxNormKey].node; n != nil && n.Value == "0" && n.LineComment == simulationDefaultMark {
-		file.values.remove(maxNormKey)
+// dropDefaults leaves the settings of a file that count as explicit.
+func (s *source) dropDefaults(stored storedOrigin) {
+	if stored.isUnboundedSimulation(s.values) {
+		s.values.remove(maxNormKey)
 	}
-	stored = file.values.upgradeStoredConfig(path) && file.values.has("coordinator.checkpoint_every")
-	if marked {
-		file.values = file.values.explicitSettings(path)
+	s.values.upgradeStoredConfig(s.file)
+	if stored.listsDefaults {
+		s.values = s.values.explicitSettings(s.file, stored.defaults)
 	}
-	return file, marked, stored
 }
 
 func load(path string, text []byte, sets []string, base ...string) (Config, error) {
-	file, marked, stored := readExplicitSettings(path, text)
+	file, stored := readConfigSource(path, text)
+	isOfRun, count := file.values.isResolved() && filepath.Base(path) == storedConfigName, file.values["clients.count"]
+	file.dropDefaults(stored)
 	given, faults := parseBaseSettings(base)
 	faults = append(faults, append(file.errs, given.merge(file)...)...)
 	before := maps.Clone(given)
@@ -119,7 +116,7 @@ func load(path string, text []byte, sets []string, base ...string) (Config, erro
 		s := parseSetFlag(set)
 		faults = append(faults, append(s.errs, given.merge(s)...)...)
 	}
-	if len(sets) > 0 && !marked {
+	if len(sets) > 0 && !stored.listsDefaults {
 		given.removeStoredDefaults(path, text, before)
 	}
 	if path != "" && path != stdinPath && given["name"].node == nil {
@@ -130,6 +127,10 @@ func load(path string, text []byte, sets []string, base ...string) (Config, erro
 		faults = append(faults, fault)
 	} else if machines != nil && !given.has("clients.count") {
 		given["clients.count"] = setting{location: location{rawValue: strconv.Itoa(len(machines.Clients))}, fromMachinesFile: true}
+		isSameFile := given["clients.digest"].rawValue == machines.Digest()
+		if isSameFile && count.node != nil && count.rawValue != given["clients.count"].rawValue { // an edited default
+			given["clients.count"] = count
+		}
 	}
 	if machines != nil {
 		given["clients.digest"] = setting{location: location{rawValue: machines.Digest()}}
@@ -148,8 +149,11 @@ func load(path string, text []byte, sets []string, base ...string) (Config, erro
 		c, _ = resolve(path, given)
 		c.Clients.Machines = machines
 	}
-	c.origin = &origin{file: path, explicitSettings: given, fromFirstRelease: stored && !semantics.Has(RulesOf(text), semantics.FloatArgs)}
-	c.origin.fedBuffMeaning = readFedBuffMeaning(text, marked || stored && filepath.Base(path) == storedConfigName)
+	c.origin = &origin{
+		file: path, explicitSettings: given, fedBuffMeaning: stored.policy,
+		fromFirstRelease: isOfRun && !semantics.Has(stored.rules, semantics.FloatArgs),
+		isStripped:       semantics.Has(stored.rules, semantics.StatedFedBuff) && !stored.listsDefaults && stored.policy == meansWhatIsSet,
+	}
 	c.convertFreeFormValues(parseScalar)
 	if faults := c.makePathsAbsolute(); len(faults) > 0 {
 		return c, joinErrors(faults)
@@ -179,7 +183,8 @@ func (c Config) Accepts(set string) bool {
 	if c.origin != nil {
 		before = c.origin.explicitSettings
 	} else {
-		before = readSource("", c.YAML()).values
+		file, _ := readConfigSource("", c.YAML())
+		before = file.values
 	}
 	given, change := maps.Clone(before), parseSetFlag(set)
 	faults := append(change.errs, given.merge(change)...)

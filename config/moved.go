@@ -1,7 +1,7 @@
 package config
 
 import (
-	"bytes"
+	"cmp"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -13,46 +13,42 @@ import (
 	"weir/kind"
 )
 
-// movedMark begins the comment on a value of a run's config.yaml whose paths have changed since the
-// run began. The first value follows. Checkpoints and logs know the run by it, so Shared uses it.
-const movedMark = "# moved from "
-
 // commandKeys hold a command, whose words may be absolute paths.
 var commandKeys = []string{"problem.command", "aggregate.command", "selection.command"}
 
 // MoveRunPaths returns the text of a run's config.yaml with each absolute path replaced by the
-// result of move. The run stays the same run. If no path changes, the result is nil.
+// result of move. The run stays the same run: checkpoints and logs know it by its first paths, which
+// the file keeps for Shared. If no path changes, the result is nil.
 func MoveRunPaths(text []byte, move func(key, path string) string) ([]byte, error) {
 	root, err := parseYAML(text)
 	if err != nil || root == nil {
 		return nil, err
 	}
+	_, stored := readConfigSource(storedConfigName, text)
 	hasMoved := false
 	walkValues(root, "", func(key string, value *yaml.Node) {
-		first := formatOnOneLine(value)
+		before := copyPaths(value)
 		movePaths(key, value, func(path string) string {
 			if !filepath.IsAbs(path) {
 				return path
 			}
 			return move(key, path)
 		})
-		if formatOnOneLine(value) != first {
-			if hasMoved = true; !strings.HasPrefix(value.LineComment, movedMark) {
-				value.LineComment = movedMark + first
-			}
+		if formatOnOneLine(value) == formatOnOneLine(before) {
+			return
 		}
+		hasMoved, stored.movedFrom[key] = true, cmp.Or(stored.movedFrom[key], before)
+		*value = *copyPaths(value) // a list in block style cannot have a comment
+		value.LineComment = movedMark + formatOnOneLine(stored.movedFrom[key])
 	})
 	if !hasMoved {
 		return nil, nil
 	}
-	// The head of the file has the semantics version, and is kept byte for byte.
-	var head []byte
-	for line := range bytes.Lines(text) {
-		if !bytes.HasPrefix(line, []byte("#")) {
-			break
-		}
-		head = append(head, line...)
+	if at := keyIndex(root, originSection); at >= 0 {
+		root.Content = slices.Delete(root.Content, at, at+2)
+		stored.appendTo(root)
 	}
+	head := []byte(strings.Join(listHeadComments(text), ""))
 	root.HeadComment, root.Content[0].HeadComment = "", ""
 	body, err := yaml.Dump(root, yaml.WithIndent(2), yaml.WithLineWidth(-1))
 	return append(head, body...), err
@@ -103,22 +99,14 @@ func formatOnOneLine(value *yaml.Node) string {
 	return "[" + strings.Join(words, ", ") + "]"
 }
 
-// findMoveComment returns the comment that MoveRunPaths has put on a key, or "".
-func (c Config) findMoveComment(key string) string {
-	if c.origin == nil {
-		return ""
+// copyPaths copies a string or a list of strings, in the style in which weir writes them.
+func copyPaths(value *yaml.Node) *yaml.Node {
+	if value.Kind == yaml.ScalarNode {
+		return stringNode(value.Value)
 	}
-	if n := c.origin.explicitSettings[key].node; n != nil && strings.HasPrefix(n.LineComment, movedMark) {
-		return n.LineComment
+	list := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
+	for _, word := range value.Content {
+		list.Content = append(list.Content, copyPaths(word))
 	}
-	return ""
-}
-
-// parseMoveComment returns the value in a comment of MoveRunPaths, or nil if it has none.
-func parseMoveComment(comment string) *yaml.Node {
-	if comment == "" {
-		return nil
-	}
-	first, _ := parseYAML([]byte(strings.TrimPrefix(comment, movedMark))) //nolint:errcheck // then it is only a comment
-	return first
+	return list
 }

@@ -1,8 +1,6 @@
 package config
 
 import (
-	"bytes"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -26,26 +24,11 @@ func (c Config) UnderRules(rules ledger.Rules) Config {
 	return next
 }
 
-// semanticsVersionCommentFormat is the line of a run's config.yaml that records its semantics
-// version. It is a comment, so older builds can read the file, and a new run from it uses the
-// newest version.
-const semanticsVersionCommentFormat = "# The run began under rules %d.\n"
-
-// RulesOf returns the semantics version of a run, given the text of its config.yaml.
+// RulesOf returns the semantics version of a run, given the text of its config.yaml. A new run from
+// that file uses the newest version.
 func RulesOf(text []byte) ledger.Rules {
-	for line := range bytes.Lines(text) {
-		var rules ledger.Rules
-		if n, _ := fmt.Sscanf(string(line), semanticsVersionCommentFormat, &rules); n == 1 {
-			return rules
-		}
-		if !bytes.HasPrefix(line, []byte("#")) {
-			break
-		}
-	}
-	if hasDefaultMarks(text) { // release 0.2.0 marked defaults; 0.1.0 did not
-		return ledger.RulesV3
-	}
-	return ledger.FirstRules
+	_, stored := readConfigSource(storedConfigName, text)
+	return stored.rules
 }
 
 // LoadRun loads the config.yaml of a run to resume. The result keeps the run's semantics version.

@@ -19,7 +19,8 @@ import (
 // Setting is one key of a resolved config with its value as text.
 type Setting struct{ Key, Value string }
 
-// Flatten lists the values of a YAML document under their dotted keys, in document order.
+// Flatten lists the values of a YAML document under their dotted keys, in document order. It
+// omits the section origin of a resolved config, which holds no settings.
 func Flatten(config []byte) ([]Setting, error) {
 	root, err := parseYAML(config)
 	if err != nil || root == nil {
@@ -34,6 +35,9 @@ func Flatten(config []byte) ([]Setting, error) {
 		for i := 0; i < len(section.Content); i += 2 {
 			key, value := prefix+section.Content[i].Value, section.Content[i+1]
 			if value.Kind == yaml.MappingNode {
+				if key == originSection {
+					continue
+				}
 				if err := walk(key+".", value); err != nil {
 					return err
 				}

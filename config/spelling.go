@@ -1,7 +1,7 @@
 package config
 
 import (
-	"bytes"
+	"slices"
 
 	"weir/internal/semantics"
 	"weir/ledger"
@@ -9,50 +9,22 @@ import (
 
 // A config without aggregate.kind resolves to fedbuff with an update memory, because the workers of
 // earlier releases must resolve it alike. A user may write the same keys and mean FedBuff, whose
-// versions have exactly aggregate.size updates. The values cannot tell the two apart, so a stored
-// config says in a comment which one it means. Digests and older builds ignore comments.
+// versions have exactly aggregate.size updates. The settings cannot tell the two apart, so a stored
+// config says in origin.policy which one it means.
 
 // fedBuffMeaning is what a file means by the keys that spell the adaptive policy.
-type fedBuffMeaning uint8
+type fedBuffMeaning string
 
 const (
-	meansWhatIsSet fedBuffMeaning = iota // FedBuff if aggregate.kind is set
-	meansAdaptive
-	meansFedBuff
+	meansWhatIsSet fedBuffMeaning = "" // FedBuff if aggregate.kind is set
+	meansAdaptive  fedBuffMeaning = "adaptive"
+	meansFedBuff   fedBuffMeaning = "fedbuff"
 )
-
-// The comments that state a fedBuffMeaning, at the head of a file.
-const (
-	adaptiveComment = "# Here fedbuff stands for the adaptive policy.\n"
-	fedBuffComment  = "# Here fedbuff closes each version at aggregate.size.\n"
-)
-
-// readFedBuffMeaning returns what a file means. The config.yaml of an earlier release's run means
-// what that release ran.
-func readFedBuffMeaning(text []byte, isOfRun bool) fedBuffMeaning {
-	for line := range bytes.Lines(text) {
-		if !bytes.HasPrefix(line, []byte("#")) {
-			break
-		}
-		switch string(bytes.TrimSpace(line)) + "\n" {
-		case adaptiveComment:
-			return meansAdaptive
-		case fedBuffComment:
-			return meansFedBuff
-		}
-	}
-	switch rules := RulesOf(text); {
-	case semantics.Has(rules, semantics.StatedFedBuff):
-	case semantics.Has(rules, semantics.CautiousSteps):
-		return meansAdaptive
-	case isOfRun:
-		return meansFedBuff
-	}
-	return meansWhatIsSet
-}
 
 // StatesFedBuff returns ledger.Config.StatesFedBuff for a run, given the config in its log.
-func StatesFedBuff(shared []byte) bool { return readFedBuffMeaning(shared, false) != meansAdaptive }
+func StatesFedBuff(shared []byte) bool {
+	return !slices.Contains(listHeadComments(shared), adaptiveComment)
+}
 
 // statesFedBuff reports whether the user has chosen the policy, so that fedbuff means FedBuff.
 func (c Config) statesFedBuff() bool {
@@ -65,15 +37,34 @@ func (c Config) statesFedBuff() bool {
 	return c.origin.fedBuffMeaning == meansFedBuff
 }
 
-// explainFedBuff returns the comment that c's encoding needs to keep its meaning, or "". isKindSet
-// says whether aggregate.kind will count as set when the encoding is loaded.
-func (c Config) explainFedBuff(isKindSet bool) string {
+// findFedBuffMeaning returns the policy that c's settings stand for, or meansWhatIsSet if they are
+// unambiguous.
+func (c Config) findFedBuffMeaning() fedBuffMeaning {
 	spelled := ledger.Config{Rules: c.Rules(), Aggregate: c.Aggregate, Concurrency: c.InFlight()}
-	switch isStated := c.statesFedBuff(); {
-	case !semantics.Has(c.Rules(), semantics.StatedFedBuff) || !spelled.SpellsAdaptive() || isStated == isKindSet:
-		return ""
-	case isStated:
+	switch {
+	case !semantics.Has(c.Rules(), semantics.StatedFedBuff) || !spelled.SpellsAdaptive():
+		return meansWhatIsSet
+	case c.statesFedBuff():
+		return meansFedBuff
+	}
+	return meansAdaptive
+}
+
+// formatComment returns the comment by which release 0.5.0 knows the meaning, or "" if it needs none.
+// isKindSet says whether aggregate.kind will count as set when the file is loaded.
+func (m fedBuffMeaning) formatComment(isKindSet bool) string {
+	switch {
+	case m == meansAdaptive && isKindSet:
+		return adaptiveComment
+	case m == meansFedBuff && !isKindSet:
 		return fedBuffComment
 	}
-	return adaptiveComment
+	return ""
+}
+
+// mayHaveLostPolicy reports whether c runs FedBuff because its file has lost the statement of its
+// policy, and whether the adaptive policy might train otherwise.
+func (c Config) mayHaveLostPolicy() bool {
+	return c.origin != nil && c.origin.isStripped && c.findFedBuffMeaning() == meansFedBuff && c.InFlight() >= c.Clients.Count &&
+		c.origin.explicitSettings["aggregate.kind"].setFlagArgument == ""
 }

@@ -51,7 +51,7 @@ func TestFedBuffKeepsItsMeaning(t *testing.T) {
 // Workers of earlier releases compare digests, which must not depend on the meaning.
 func TestTheMeaningOfFedBuffIsNoSetting(t *testing.T) {
 	implied := loadText(t, "run.yaml", "clients: {count: 8}")
-	stated := loadText(t, "run.yaml", strings.TrimPrefix(string(implied.YAML()), adaptiveComment))
+	stated := loadText(t, "run.yaml", strings.TrimPrefix(string(implied.Shared()), adaptiveComment))
 	if stated.Ledger().IsAdaptive() || stated.Digest() != implied.Digest() {
 		t.Errorf("differences: %q", Differences(implied.Shared(), stated.Shared()))
 	}

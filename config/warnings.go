@@ -29,6 +29,10 @@ const slowerStart = ", at the price of a slower start"
 func (c Config) Warnings() []error {
 	var all []error
 	warn := func(key, format string, args ...any) { all = append(all, c.Fault(key, format, args...)) }
+	if c.mayHaveLostPolicy() {
+		warn("aggregate.kind", "runs FedBuff, but this copy of a run's config.yaml no longer says whether that run had the default policy "+
+			"(if it had, write adaptive; if not, add origin: {policy: fedbuff})")
+	}
 	lr, beta := 0., 0.
 	o, predictable := c.Outer.Optimiser.(outer.Predictable)
 	if predictable {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -18,13 +17,8 @@ const storedConfigName = "config.yaml"
 // upgradeStoredConfig adds the legacy values of the keys that did not exist when weir stored the
 // config. It reports whether s is a stored config, recognised by its name and by having all kinds.
 func (s settings) upgradeStoredConfig(path string) bool {
-	if filepath.Base(path) != storedConfigName {
+	if filepath.Base(path) != storedConfigName || !s.hasAllKinds() {
 		return false
-	}
-	for _, key := range []string{"name", "seed", "aggregate.kind", "staleness.kind", "selection.kind", "outer.kind"} {
-		if !s.has(key) {
-			return false
-		}
 	}
 	choices := map[string]string{}
 	for key, own := range s {
@@ -33,6 +27,14 @@ func (s settings) upgradeStoredConfig(path string) bool {
 	s.addLegacyValues(choices)
 	return true
 }
+
+func (s settings) hasAllKinds() bool {
+	keys := []string{"name", "seed", "aggregate.kind", "staleness.kind", "selection.kind", "outer.kind"}
+	return !slices.ContainsFunc(keys, func(key string) bool { return !s.has(key) })
+}
+
+// isResolved reports whether weir has written the settings, since people do not write all of these keys.
+func (s settings) isResolved() bool { return s.hasAllKinds() && s.has("coordinator.checkpoint_every") }
 
 // addLegacyValues sets the missing keys of the selected kinds to the behaviour that predates them.
 func (s settings) addLegacyValues(choices map[string]string) {
@@ -55,32 +57,26 @@ func (s settings) removeUnusedKeys(unused []Use) (found bool) {
 	return found
 }
 
-// hasDefaultMarks reports whether text marks its default values, as Config.Written does. Other
-// comment lines may precede the header.
-func hasDefaultMarks(text []byte) bool {
-	for line := range bytes.Lines(text) {
-		if line = bytes.TrimSpace(line); string(line) == defaultMarksHeader || !bytes.HasPrefix(line, []byte("#")) {
-			return string(line) == defaultMarksHeader
-		}
-	}
-	return false
-}
-
-// explicitSettings returns the settings of a marked file that count as explicit: the unmarked ones,
-// and marked ones that differ from this build's defaults. The latter were edited by hand, or
-// written by a build with other defaults.
-func (s settings) explicitSettings(path string) settings {
+// explicitSettings returns the settings of a stored file that count as explicit: those that are not
+// among its defaults, and defaults that differ from this build's. The latter were edited, or written
+// by a build with other defaults.
+func (s settings) explicitSettings(path string, defaults []string) settings {
 	chosen := settings{}
 	for key, own := range s {
 		section, _ := splitFreeFormKey(key)
-		if own.node != nil && own.node.LineComment != defaultMark && (own.node.Kind != yaml.MappingNode || section != "") {
+		if own.node != nil && !slices.Contains(defaults, key) && (own.node.Kind != yaml.MappingNode || section != "") {
 			chosen[key] = own
 		}
 	}
 	if chosen.has("clients.file") {
 		delete(s, "clients.count") // the count follows from the number of machines
 	}
-	c, _ := resolve(path, s)
+	c, r := resolve(path, s)
+	for key, isParsed := range r.parsedOK {
+		if !isParsed { // loading must report an invalid edit
+			chosen.copyKey(listIndexPattern.ReplaceAllString(key, ""), s)
+		}
+	}
 	s.addRequiredKeys(path, c, chosen)
 	return chosen
 }

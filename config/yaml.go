@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"math"
@@ -19,91 +18,104 @@ import (
 
 // YAML encodes c so that Load returns an equal config. It omits keys that have no effect, and zero
 // values that are the default.
-func (c Config) YAML() []byte { return c.encodeYAML(nil, false) }
+func (c Config) YAML() []byte { return c.encodeYAML(yamlForm{}) }
 
-// Shared encodes the settings that all machines of a run must agree on, as stored in logs and run
-// folders. It omits newer keys that have their legacy value, so that older and newer builds agree
+// Shared encodes the settings that all machines of a run must agree on, as stored in logs and
+// checkpoints. It omits newer keys that have their legacy value, so that older and newer builds agree
 // on any config that both can run.
-func (c Config) Shared() []byte { return c.encodeYAML(nil, true) }
+func (c Config) Shared() []byte { return c.encodeYAML(yamlForm{isShared: true, omitsOrigin: true}) }
 
-// Written encodes c for a run's config.yaml. Default values are marked with a comment, so that
+// Written encodes c for a run's config.yaml. It lists the keys that have default values, so that
 // --set has the same effect on this file as on the user's original.
-func (c Config) Written() []byte {
-	rules := fmt.Sprintf(semanticsVersionCommentFormat, c.Rules())
-	if c.origin == nil {
-		return append([]byte(rules), c.YAML()...)
-	}
-	if semantics.Has(c.Rules(), semantics.ExplainedSettings) {
-		rules += c.formatOriginComments()
-	}
-	return append([]byte(defaultMarksHeader+"\n"+rules), c.encodeYAML(c.origin.explicitSettings, false)...)
+func (c Config) Written() []byte { return c.encodeYAML(yamlForm{isOfRun: true}) }
+
+// WrittenForBundle is Written for machines that may still have release 0.5.0, as a service has during
+// an upgrade.
+func (c Config) WrittenForBundle() []byte {
+	return c.encodeYAML(yamlForm{isOfRun: true, omitsOrigin: true})
 }
 
-// WrittenForSimulation is Written with the norm bound that a simulation uses. Its mark keeps the
-// bound's default for a cluster that is started from the file.
+// WrittenForSimulation is Written with the norm bound that a simulation uses. A cluster that is
+// started from the file keeps the bound's default.
 func (c Config) WrittenForSimulation() []byte {
 	// The runs of one sweep must have equal settings, whichever release adds them.
-	if c.BoundsSimulation() || !semantics.Has(c.Rules(), semantics.RecordedNormBound) {
-		return c.Written()
-	}
-	const key = "\n  max_norm: "
-	unused := key + kind.Text(reflect.ValueOf(c.Aggregate.MaxNorm))
-	if c.origin != nil {
-		unused += " " + defaultMark
-	}
-	return bytes.Replace(c.Written(), []byte(unused+"\n"), []byte(key+"0 "+simulationDefaultMark+"\n"), 1)
+	isUnbounded := !c.BoundsSimulation() && semantics.Has(c.Rules(), semantics.RecordedNormBound)
+	return c.encodeYAML(yamlForm{isOfRun: true, isUnbounded: isUnbounded})
 }
 
-// The first line of a file with marked defaults, and the comment that marks each. Both are parsed.
-const (
-	defaultMarksHeader = `# Values with the mark "default" follow from the others. A changed one counts as chosen.`
-	defaultMark        = "# default"
+// yamlForm selects one of the encodings of a config.
+type yamlForm struct {
+	isShared    bool // see Shared
+	isOfRun     bool // see Written
+	isUnbounded bool // see WrittenForSimulation
+	omitsOrigin bool // only comments state the content of originSection
+}
 
-	simulationDefaultMark = "# default of simulations"
-)
+func (c Config) encodeYAML(form yamlForm) []byte {
+	doc, stored := c.encodeSettings(form)
+	head := ""
+	if form.isOfRun {
+		stored.rules, head = c.Rules(), fmt.Sprintf(semanticsVersionCommentFormat, c.Rules())
+	}
+	if stored.listsDefaults {
+		if head = defaultMarksHeader + "\n" + head; semantics.Has(c.Rules(), semantics.ExplainedSettings) {
+			head += c.formatOriginComments()
+		}
+	}
+	head += stored.policy.formatComment(!stored.listsDefaults || c.IsSet("aggregate.kind"))
+	if !form.omitsOrigin && semantics.Has(c.Rules(), semantics.OriginInValues) {
+		stored.appendTo(doc)
+	}
+	body, err := yaml.Dump(doc, yaml.WithIndent(2), yaml.WithLineWidth(-1))
+	if err != nil {
+		panic(fmt.Sprintf("config: cannot encode as YAML: %v", err)) // unreachable: every leaf is a number, a string or a list
+	}
+	return append([]byte(head), body...)
+}
 
-// encodeYAML encodes c. If chosen is not nil, it writes every chosen value and marks the others.
-func (c Config) encodeYAML(chosen settings, shared bool) []byte {
+// encodeSettings returns the document of c's settings, and their origin, which comments repeat.
+func (c Config) encodeSettings(form yamlForm) (*yaml.Node, storedOrigin) {
+	var explicit settings
+	if c.origin != nil {
+		explicit = c.origin.explicitSettings
+	}
+	stored := storedOrigin{
+		policy: c.findFedBuffMeaning(), listsDefaults: form.isOfRun && c.origin != nil, movedFrom: map[string]*yaml.Node{},
+	}
 	defaults, hidden := c.defaultValues(), c.omittedKeys()
 	doc := &yaml.Node{Kind: yaml.MappingNode}
 	kind.Walk(reflect.ValueOf(&c).Elem(), "", func(key string, k *kind.Key, v reflect.Value) {
 		if k.IsSection() || slices.ContainsFunc(hidden, func(h string) bool { return key == h || isKeyInSection(key, h) }) {
 			return
 		}
-		if k.Before != "" && (shared && kind.Text(v) == k.Before || k.List() != nil && v.IsNil()) {
+		if k.Before != "" && (form.isShared && kind.Text(v) == k.Before || k.List() != nil && v.IsNil()) {
 			return
 		}
-		if key == maxNormKey && chosen == nil && !shared && c.origin != nil && !c.BoundsSimulation() {
-			return // without a mark the default would count as chosen, and hold in simulations
+		if key == maxNormKey && !form.isOfRun && !form.isShared && c.origin != nil && !c.BoundsSimulation() {
+			return // the default would count as chosen, and hold in simulations
 		}
-		own := chosen.has(key)
-		if d, ok := defaults[key]; !own && isEmptyValue(v) && (!ok || isEmptyValue(d)) {
+		isChosen := stored.listsDefaults && explicit.has(key)
+		if d, ok := defaults[key]; !isChosen && isEmptyValue(v) && (!ok || isEmptyValue(d)) {
 			return
 		}
-		n := valueNode(v)
+		n, first := valueNode(v), explicit[key].movedFrom
 		_, isPath := v.Addr().Interface().(kind.Located) // paths are absolute, so their default would differ in another folder
-		if chosen != nil && !isPath && (!own || chosen[key].fromMachinesFile) {
-			n.LineComment = defaultMark
-		}
-		comment := ""
-		if isPath || slices.Contains(commandKeys, key) {
-			comment = c.findMoveComment(key)
-		}
-		if chosen != nil && comment != "" {
-			n.LineComment = comment
-		} else if first := parseMoveComment(comment); shared && first != nil {
+		hasMoved := first != nil && (isPath || slices.Contains(commandKeys, key))
+		switch {
+		case key == maxNormKey && form.isUnbounded:
+			n.Value, n.LineComment, stored.simulationDefaults = "0", simulationDefaultMark, []string{key}
+		case hasMoved && form.isShared:
 			n = first
+		case !stored.listsDefaults:
+		case key == "name" && semantics.Has(c.Rules(), semantics.OriginInValues): // its default would be the file's name
+		case hasMoved:
+			n.LineComment, stored.movedFrom[key] = movedMark+formatOnOneLine(first), first
+		case !isPath && (!isChosen || explicit[key].fromMachinesFile):
+			n.LineComment, stored.defaults = defaultMark, append(stored.defaults, key)
 		}
 		insertValue(doc, strings.Split(key, "."), n)
 	})
-	if len(doc.Content) == 0 {
-		return []byte("{}\n")
-	}
-	b, err := yaml.Dump(doc, yaml.WithIndent(2), yaml.WithLineWidth(-1))
-	if err != nil {
-		panic(fmt.Sprintf("config: cannot encode as YAML: %v", err)) // unreachable: every leaf is a number, a string or a list
-	}
-	return append([]byte(c.explainFedBuff(chosen == nil || chosen.has("aggregate.kind"))), b...)
+	return doc, stored
 }
 
 // isEmptyValue reports whether v is a zero value that has no keyword of its own, such as median.

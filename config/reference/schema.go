@@ -44,6 +44,7 @@ type schema struct {
 func Schema() any {
 	s := sectionSchema(keysWithEffectiveDefaults(), "")
 	s.Schema, s.Title = "https://json-schema.org/draft/2020-12/schema", "weir config"
+	s.Properties["origin"] = true // only weir writes it
 	return s
 }
 

@@ -266,6 +266,8 @@ class Record:
 def _flatten_config(config: dict[str, Any], section: str = "") -> Iterator[tuple[str, Any]]:
     """Yields every key of a config, such as aggregate.kind, with its value."""
     for key, value in config.items():
+        if section + key == "origin":  # it holds no settings
+            continue
         if isinstance(value, dict):
             yield from _flatten_config(value, f"{section}{key}.")
         else:

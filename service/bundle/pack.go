@@ -111,7 +111,7 @@ func listContents(file string, cfg config.Config, model string) (b Bundle, root 
 		}
 		return path
 	})
-	b.Order.Nonce, b.config = rand.Text(), cfg.Written()
+	b.Order.Nonce, b.config = rand.Text(), cfg.WrittenForBundle()
 	b.Files, err = selectFiles(root, wanted)
 	return b, root, err
 }
