@@ -1,3 +1,5 @@
+from collections import Counter, OrderedDict, defaultdict
+
 import numpy as np
 import pytest
 
@@ -75,3 +77,16 @@ def test_sparse_momentum():
     optimizer.step()
     rows = there_and_back(torch.eye(2).to_sparse_csr())
     assert rows.layout == torch.sparse_csr and rows.to_dense().equal(torch.eye(2))
+
+
+def test_dicts_keep_their_types():
+    state = [defaultdict(list, a=[1]), Counter("aab"), OrderedDict(b=1), {"c": defaultdict(int)}]
+    assert repr(there_and_back(state)) == repr(state)
+    assert state_codec.encode(state[:3], rules=6) == state_codec.encode([*map(dict, state[:3])])
+
+
+def test_a_factory_that_cannot_be_kept_is_named_when_it_is_missed():
+    scores = there_and_back(there_and_back(defaultdict(lambda: 1.0, a=2.0)))
+    assert scores == {"a": 2.0} and scores.get("b") is None
+    with pytest.raises(KeyError, match=r"defaultdict.*use setdefault"):
+        scores["b"]

@@ -129,6 +129,7 @@ class Combiner:
 
         """
         self._rule = rule
+        self._rules = rules
         self._separates = rules in semantics.SEPARATE_STATISTICS
         self._memory = memory
         self._run = run
@@ -168,7 +169,7 @@ class Combiner:
     def _call_once(self, window: _Window, kept: bytearray) -> bytes:
         memory = _decode_state(kept)
         answer = self._call_rule(window, memory)
-        after = _encode_state(memory)  # before the write, since it may have views of the slot
+        after = _encode_state(memory, self._rules)  # before the write: it may view the slot
         self._write_result(window.model, answer)
         return after
 
@@ -194,7 +195,7 @@ class Combiner:
             answer, second_memory = window.model, {}  # weir averages unchanged statistics
             self._warn_of_averaging(error)
         self._announce_calls()
-        after = _encode_state(memory | {_STATISTICS_KEY: second_memory})
+        after = _encode_state(memory | {_STATISTICS_KEY: second_memory}, self._rules)
         self._write_result(window.model, np.concatenate([parameters, answer[len(parameters) :]]))
         return after
 
@@ -303,5 +304,5 @@ def _decode_state(kept: bytearray) -> dict[str, Any]:
     return state_codec.decode(bytearray(kept)) if kept else {}
 
 
-def _encode_state(memory: dict[str, Any]) -> bytes:
-    return state_codec.encode(memory, "state") if memory else b""
+def _encode_state(memory: dict[str, Any], rules: int) -> bytes:
+    return state_codec.encode(memory, "state", rules) if memory else b""

@@ -61,6 +61,13 @@ LIBRARY_VALIDATION = _since(_RELEASE_050)
 UNLOADED_CHECKPOINTS = _since(_RELEASE_050)
 """`transformers.Trainer` does not load its best checkpoint at the end of training."""
 
+KEPT_RECORDS = _since(_RELEASE_060)
+"""A validation that writes a file keeps its changes to the script's own attributes."""
+STAGES_BY_NAME = _since(_RELEASE_060)
+"""The names of calls tell a later stage where the callback cannot be followed."""
+DICT_TYPES = _since(_RELEASE_060)
+"""A state keeps the types `defaultdict`, `Counter` and `OrderedDict`."""
+
 
 def read_rules(welcome: Mapping[str, Any]) -> int:
     """Returns the run's semantics version. A weir that does not send one is 0.2.0 or older.

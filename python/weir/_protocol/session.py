@@ -121,7 +121,9 @@ class Session:
         REPORTS_HAVE_SIX_FIELDS.set(self._rules in semantics.VALUES_OF_020)
         if self._select_function is not None:
             args = message.get("selection_args") or {}
-            self._selector = Selector(self._select_function, self._connection.memory, args)
+            self._selector = Selector(
+                self._select_function, self._connection.memory, args, self._rules
+            )
         elif message.get("selects"):
             raise RuntimeError(
                 "this program selects no clients: end it with weir.serve(..., select=function), "

@@ -9,26 +9,60 @@ Nothing is pickled, so a state from elsewhere cannot run code.
 In the header an array is {"array": [dtype, shape, offset]}, a tensor {"tensor": ...}, a tuple
 {"tuple": [...]}, and a dict {"dict": [[key, value], ...]}, since JSON has only strings as keys.
 A sparse tensor is {"sparse": [layout, shape, indices, values]}, with the tensors of its COO form.
+A subclass of dict is {"mapping": [type, pairs]}, with a type such as "defaultdict(int)".
 """
 
 from __future__ import annotations
 
 import json
 import sys
-from typing import Any
+from collections import Counter, OrderedDict, defaultdict
+from collections.abc import Callable
+from functools import partial
+from typing import Any, NoReturn
 
 import numpy as np
+
+from weir._protocol import semantics
 
 ALIGN = 16
 _SPARSE = ("sparse_coo", "sparse_csr", "sparse_csc")
 
 
-def encode(state: Any, name: str = "client.state") -> bytes:
+class _DictWithoutFactory(dict[Any, Any]):
+    """A defaultdict whose factory is code, which a state cannot hold."""
+
+    def __missing__(self, key: Any) -> NoReturn:
+        raise KeyError(
+            f"{key}: a state keeps a defaultdict's factory only if that is int, float, list or "
+            "dict: use setdefault"
+        )
+
+
+_FACTORIES = (int, float, list, dict, bool, str, tuple, Counter)
+_DICT_TYPES: dict[str, Callable[[Any], Any]] = {
+    "Counter": Counter,
+    "OrderedDict": OrderedDict,
+    "defaultdict": _DictWithoutFactory,
+    **{f"defaultdict({f.__name__})": partial(defaultdict, f) for f in _FACTORIES},
+}
+
+
+def _name_dict_type(value: Any) -> str | None:
+    """Returns the key of a dict's type in _DICT_TYPES, if it has one."""
+    if isinstance(value, defaultdict | _DictWithoutFactory):
+        factory: Any = getattr(value, "default_factory", None)
+        return f"defaultdict({factory.__name__})" if factory in _FACTORIES else "defaultdict"
+    return type(value).__name__ if type(value) in (Counter, OrderedDict) else None
+
+
+def encode(state: Any, name: str = "client.state", rules: int = semantics.NEWEST) -> bytes:
     """Serialises a state to bytes.
 
     Args:
         state: The client's state.
         name: What error messages call the state.
+        rules: The run's semantics version.
 
     """
     chunks: list[Any] = []  # arrays as they are: they are copied once, at the end
@@ -47,7 +81,9 @@ def encode(state: Any, name: str = "client.state") -> bytes:
         if isinstance(value, dict):
             keys = [_plain_key(key, where) for key in value]
             pairs = zip(keys, value.values(), strict=True)
-            return {"dict": [[k, put(v, f"{where}[{k!r}]")] for k, v in pairs]}
+            entries = [[k, put(v, f"{where}[{k!r}]")] for k, v in pairs]
+            kind = _name_dict_type(value) if rules in semantics.DICT_TYPES else None
+            return {"mapping": [kind, entries]} if kind else {"dict": entries}
         if isinstance(value, (list, tuple)):
             items = [put(v, f"{where}[{i}]") for i, v in enumerate(value)]
             return items if isinstance(value, list) else {"tuple": items}
@@ -111,6 +147,8 @@ def decode(data: bytearray) -> Any:
         ((kind, content),) = value.items()
         if kind == "dict":
             return {k: get(v) for k, v in content}
+        if kind == "mapping":
+            return _DICT_TYPES[content[0]]({k: get(v) for k, v in content[1]})
         if kind == "tuple":
             return tuple(get(v) for v in content)
         if kind == "sparse":

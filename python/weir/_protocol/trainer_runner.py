@@ -40,6 +40,7 @@ class Worker:
         """Further fields of the `describe` message."""
         self.run = run
         self._trainer = trainer
+        self._rules = rules
         self._client_type = IntegerClient if rules in semantics.VALUES_OF_020 else WorkingClient
         self._noise = NoiseGuard(run.kind)
         self._evaluate_takes_version = "version" in inspect.signature(trainer.evaluate).parameters
@@ -81,7 +82,7 @@ class Worker:
         if not isinstance(report, Report):
             raise TypeError(f"work returned {report!r}: return weir.Report(loss=..., samples=...)")
         check_round_metrics(report.metrics, "work")
-        return report, state_codec.encode(client.state) if client.state else b""
+        return report, state_codec.encode(client.state, rules=self._rules) if client.state else b""
 
     def evaluate(self, slot: Any, version: int = 0) -> dict[str, float | None]:
         """Measures the model in the slot.
