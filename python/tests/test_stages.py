@@ -1,6 +1,7 @@
 """A callback ends its client's part at the script's last stage, whatever the script's names."""
 
 import runpy
+from types import SimpleNamespace
 
 import pytest
 
@@ -9,6 +10,9 @@ pytest.importorskip("lightning")
 import torch
 
 import weir.lightning
+from weir._protocol import semantics
+from weir._script.callbacks import should_finish
+from weir._script.ending import Ending
 from weir._script.stages import will_train_again
 
 LIBRARY = """
@@ -84,3 +88,49 @@ def test_only_the_last_stage_ends_the_part(tmp_path, source, expected):
     answers = []
     runpy.run_path(str(tmp_path / "script.py"), names | {"answers": answers}, "__main__")
     assert answers == expected
+
+
+OPAQUE_FACTORIES = {
+    "partial": "make = partial(Trainer, callbacks=[callback])",
+    "lambda": "make = lambda: Trainer(callbacks=[callback])",
+    "subclass": "class make(Trainer):\n  def __init__(s): super().__init__([callback])",
+    "extended list": "def make():\n  t = Trainer()\n  t.callbacks.extend([callback])\n  return t",
+    "options": "f = lambda: {'callbacks': [callback]}\ndef make(): return Trainer(**f())",
+}
+LOCAL_WORK = {  # the names look like a second stage
+    "trainer": "trainer = Trainer(callbacks=[])\ntrainer.fit()",
+    "partial": "trainer = plain()\ntrainer.fit()",
+    "function": "def make(c=()): return Trainer(callbacks=c)\ntrainer = make()\ntrainer.fit()",
+}
+
+
+def list_finishes(tmp_path, source, rules=semantics.NEWEST):
+    """Returns for each stage of a script whether it ends the part."""
+    answers, run = [], SimpleNamespace(_rules=rules, _ending=Ending())
+
+    class Trainer:
+        def __init__(self, callbacks=()):
+            self.callbacks = list(callbacks)
+
+        def fit(self):
+            if self.callbacks:
+                answers.append(should_finish(run, self, None))
+
+    Trainer.__init__.__module__ = "lightning"
+    (tmp_path / "script.py").write_text("from functools import partial\n" + source)
+    names = {"Trainer": Trainer, "callback": weir.lightning.Callback(None)}
+    runpy.run_path(str(tmp_path / "script.py"), names, "__main__")
+    return answers
+
+
+@pytest.mark.parametrize("factory", OPAQUE_FACTORIES)
+def test_names_tell_a_stage_whose_callback_cannot_be_followed(tmp_path, factory):
+    source = OPAQUE_FACTORIES[factory] + "\ntrainer = make()\ntrainer.fit()" * 2
+    assert list_finishes(tmp_path, source) == [False, True]
+    assert list_finishes(tmp_path, source, rules=6) == [True, True]
+
+
+@pytest.mark.parametrize("work", LOCAL_WORK)
+def test_local_training_starts_from_the_final_model(tmp_path, work):
+    first = "plain = partial(Trainer)\ntrainer = plain([callback])\ntrainer.fit()\n"
+    assert list_finishes(tmp_path, first + LOCAL_WORK[work]) == [True]

@@ -1,6 +1,7 @@
 """The callbacks report what their libraries report, and leave the training as it was."""
 
 import importlib
+from types import SimpleNamespace
 
 import pytest
 
@@ -9,6 +10,8 @@ torch = pytest.importorskip("torch")
 from torch.utils.data import DataLoader
 
 from weir._script import validation, validation040
+from weir._script.written_files import watch_files
+from weir._torch.ranks import Ranks
 
 ROWS = torch.linspace(-1, 1, 20).reshape(10, 2)
 
@@ -74,7 +77,7 @@ def test_lightning(package, tmp_path):
 
     def validate(trainer):
         loaders = validation.find_validation_data(trainer)
-        results.append(validation.validate_lightning(trainer, loaders))
+        results.append(validation.validate_lightning(trainer, loaders, Ranks()))
 
     state, own = fit(package, tmp_path / "with", validate)
     assert state == fit(package, tmp_path / "without", lambda _: None)[0]
@@ -129,7 +132,7 @@ def test_transformers(tmp_path, has_names):
         callbacks=[stopper := transformers.EarlyStoppingCallback()],
     )
     trainer.calls, trainer.state.best_metric = 0, 0.0
-    metrics, samples = validation.validate_transformers(trainer)
+    metrics, samples = validation.validate_transformers(trainer, Ranks())
     assert (trainer.calls, trainer.state.log_history) == (0, [])
     assert stopper.early_stopping_patience_counter == 0
     own = trainer.evaluate()
@@ -138,3 +141,65 @@ def test_transformers(tmp_path, has_names):
     assert metrics[prefixes[0] + "length"] == 25 and samples == (5 if has_names else 3)
     old, old_samples = validation040.validate_transformers(trainer)
     assert (old.keys(), old_samples) == (metrics.keys(), samples)
+    trainer.calls, trainer.compute_metrics = 0, lambda _: torch.save(0, tmp_path / "best.pt") or {}
+    validation.validate_transformers(trainer, Ranks())
+    assert trainer.calls > 0
+
+
+@pytest.mark.filterwarnings("ignore")
+@pytest.mark.parametrize("rank", [0, 1])
+def test_a_hook_that_saves_keeps_its_records(tmp_path, rank):
+    pl = pytest.importorskip("lightning.pytorch")
+    losses, saved = [3, 1, 2, 4], []
+    ranks = Ranks() if rank == 0 else SimpleNamespace(gather=lambda own: [len(losses) > 1, own])
+
+    class Net(pl.LightningModule):
+        def __init__(self):
+            super().__init__()
+            self.layer, self.best = torch.nn.Linear(2, 1), 9
+
+        def configure_optimizers(self):
+            optimizer = torch.optim.SGD(self.parameters(), 0.1)
+            self.decay = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.5)
+            return optimizer
+
+        def training_step(self, x):
+            return self.layer(x).sum()
+
+        def on_train_batch_end(self, *_):
+            validation.validate_lightning(self.trainer, DataLoader(ROWS, 10), ranks)
+
+        def validation_step(self, x):
+            pass
+
+        def on_validation_epoch_end(self):
+            self.decay.step()
+            self.trainer.should_stop = True
+            if (loss := losses.pop(0)) < self.best:
+                self.best = loss
+                saved.append(loss)
+                if rank == 0:
+                    torch.save(loss, f"{self.trainer.checkpoint_callback.dirpath}/best.pt")
+
+    saver, net = pl.callbacks.ModelCheckpoint(tmp_path, save_top_k=0), Net()
+    trainer = pl.Trainer(max_steps=4, callbacks=[saver], logger=False, accelerator="cpu")
+    trainer.fit(net, DataLoader(ROWS, 2))
+    assert (saved, losses, net.best) == ([3, 1], [], 1)
+    assert (trainer.optimizers[0].param_groups[0]["lr"], net.decay.last_epoch) == (0.1, 0)
+
+
+def test_only_files_that_remain_count_as_written(tmp_path):
+    save_file = pytest.importorskip("safetensors.torch").save_file
+    path, cache = tmp_path / "file", tmp_path / "__pycache__"
+    cache.mkdir()
+    for act, expected in (
+        (lambda: torch.save(ROWS, path), True),
+        (lambda: save_file({"rows": ROWS}, path), True),
+        (lambda: path.write_text("best"), True),
+        (lambda: print(path.read_text()), False),
+        (lambda: (path.write_text("scratch"), path.unlink()), False),
+        (lambda: (cache / "a.pyc").write_text(""), False),
+    ):
+        with watch_files() as has_written:
+            act()
+            assert has_written() == expected

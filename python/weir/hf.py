@@ -15,7 +15,7 @@ from transformers.trainer_pt_utils import find_batch_size
 from weir._protocol import semantics
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script import validation, validation040
-from weir._script.callbacks import add_default_evaluation, should_finish
+from weir._script.callbacks import add_default_evaluation, choose_validation, should_finish
 from weir._torch.parallel import DEEPSPEED, SUPPORTED
 from weir.cycle import Cycle
 from weir.joined import Joined, size
@@ -95,8 +95,10 @@ class Callback(transformers.TrainerCallback):
         if evaluate := options.get("evaluate"):
             options["evaluate"] = lambda: _select_metrics(evaluate(), options.get("metrics"))
         has_data = trainer.eval_dataset is not None
-        source = validation if self._run._rules in semantics.LIBRARY_VALIDATION else validation040
-        validate = partial(source.validate_transformers, trainer) if has_data else None
+        run_validation = choose_validation(
+            self._run, validation.validate_transformers, validation040.validate_transformers
+        )
+        validate = partial(run_validation, trainer) if has_data else None
         add_default_evaluation(self._run, options, validate)
         if self._run._rules in semantics.UNLOADED_CHECKPOINTS:
             # The checkpoint would replace the steps that the round has yet to send.

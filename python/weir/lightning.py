@@ -12,10 +12,9 @@ from typing import Any
 
 import torch
 
-from weir._protocol import semantics
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script import validation, validation040
-from weir._script.callbacks import add_default_evaluation, should_finish
+from weir._script.callbacks import add_default_evaluation, choose_validation, should_finish
 from weir._script.validation import (
     LIGHTNING_PACKAGES,
     count_samples,
@@ -87,8 +86,10 @@ class Callback(_LightningCallback):
             schedulers = [config.scheduler for config in trainer.lr_scheduler_configs]
             options["keep"] = [*schedulers, trainer.precision_plugin, _Progress(trainer), *keep]
         loaders = find_validation_data(trainer)
-        source = validation if self._run._rules in semantics.LIBRARY_VALIDATION else validation040
-        validate = partial(source.validate_lightning, trainer)
+        run_validation = choose_validation(
+            self._run, validation.validate_lightning, validation040.validate_lightning
+        )
+        validate = partial(run_validation, trainer)
         if evaluate := options.get("evaluate"):
             options["evaluate"] = partial(_evaluate_within_fit, trainer, validate, evaluate)
         default = None if loaders is None else partial(validate, loaders)

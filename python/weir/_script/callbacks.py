@@ -16,6 +16,22 @@ Validation = Callable[[], tuple[Mapping[str, Any], int]]
 """Runs a library's validation, and returns its metrics and the number of samples."""
 
 
+def choose_validation(
+    run: Joined, current: Callable[..., Any], of_040: Callable[..., Any]
+) -> Callable[..., Any]:
+    """Returns a library's validation as the run's rules have it.
+
+    Args:
+        run: The script's run.
+        current: The function of `validation`.
+        of_040: Its counterpart in `validation040`.
+
+    """
+    if run._rules in semantics.KEPT_RECORDS:
+        return lambda *args: current(*args, run._job.ranks)
+    return current if run._rules in semantics.LIBRARY_VALIDATION else of_040
+
+
 def add_default_evaluation(
     run: Joined, options: dict[str, Any], validate: Validation | None
 ) -> None:
@@ -69,6 +85,7 @@ def should_finish(run: Joined, trainer: Any, finishes: bool | None) -> bool:
         return False
     if run._rules not in semantics.TRACED_STAGES:
         return not stages040.will_train_again()
-    is_last_stage = not stages.will_train_again(trainer)
+    if_unsure = run._rules in semantics.STAGES_BY_NAME and stages040.will_train_again()
+    is_last_stage = not stages.will_train_again(trainer, if_unsure=if_unsure)
     run._ending.is_inferred |= is_last_stage and not run._ending.is_over
     return is_last_stage

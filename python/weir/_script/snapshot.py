@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import cache, partial
 from typing import Any
@@ -18,9 +18,11 @@ from weir._script.user_code import is_user_module
 _MAX_SEARCHED_ITEMS = 256
 _MAX_TENSOR_NUMBERS = 1 << 20
 
+_STEERING_TYPES = (torch.optim.Optimizer, LRScheduler, ReduceLROnPlateau)
+
 
 @contextmanager
-def undo_changes(*roots: Any) -> Iterator[None]:
+def undo_changes(*roots: Any) -> Iterator[Callable[[], None]]:
     """Restores objects in place afterwards, with the containers and small tensors that they hold.
 
     Of a library's objects, only modules, optimisers, schedulers and data classes are restored: the
@@ -29,18 +31,28 @@ def undo_changes(*roots: Any) -> Iterator[None]:
     Args:
         *roots: The objects.
 
+    Yields:
+        A function that keeps the changes, except those to optimisers and schedulers.
+
     """
+    restorers, items = _record_all(roots)
+    steering, _ = _record_all(item for item in items if isinstance(item, _STEERING_TYPES))
+    try:
+        yield restorers.clear
+    finally:
+        for restore in restorers or steering:
+            restore()
+
+
+def _record_all(roots: Iterable[Any]) -> tuple[list[Callable[[], Any]], list[Any]]:
+    """Returns the functions that restore some objects, and all objects that these hold."""
     restorers: list[Callable[[], Any]] = []
     pending, seen = list(roots), {}
     while pending:
         if id(item := pending.pop()) not in seen:
             seen[id(item)] = item
             pending += _record_item(item, restorers)
-    try:
-        yield
-    finally:
-        for restore in restorers:
-            restore()
+    return restorers, list(seen.values())
 
 
 def _record_item(item: Any, restorers: list[Callable[[], Any]]) -> list[Any]:

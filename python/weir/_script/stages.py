@@ -5,7 +5,8 @@ later stage needs weir's callback. This module therefore reads the statements th
 and the script's functions that they call, and follows the callback to a call of `train` or `fit`.
 Names are looked up in the running script, so their spelling does not matter.
 
-A stage that it misses fails the run, and the callbacks' option `finish` overrides it.
+Where it cannot tell whether a later trainer has the callback, the caller's answer holds. A stage
+that is missed fails the run, and the callbacks' option `finish` overrides it.
 """
 
 from __future__ import annotations
@@ -38,34 +39,39 @@ _MAX_HOLDER_ITEMS = 256
 
 # The value of an expression is the script's own object if that exists already, or one of these.
 _HOLDER = object()  # it will hold the callback
+_PLAIN = object()  # it will not
 _UNKNOWN = object()
 
 Scope = MutableMapping[str, Any]
 
 
-def will_train_again(trainer: Any) -> bool:
+def will_train_again(trainer: Any, *, if_unsure: bool = False) -> bool:
     """Returns whether the running call of a trainer is repeated, or followed by another stage.
 
     Args:
         trainer: The trainer whose `train` or `fit` is running.
+        if_unsure: The answer if a later call may be a stage, but cannot be followed.
 
     """
     frames = [frame for frame, _ in traceback.walk_stack(sys._getframe())]
     entries = (i for i, frame in enumerate(frames) if _is_entry(frame, trainer))
+    tracer = _Tracer({*_TRAINING_METHODS, *(frame.f_code.co_name for frame in frames)})
     for frame in frames[next(entries, 0) + 1 :]:
         module = frame.f_globals.get("__name__", "")
-        if is_user_module(module) and _may_train_again(frame):
+        if is_user_module(module) and _may_train_again(frame, tracer):
             return True
         if module == "__main__" and frame.f_code.co_name == "<module>":
             break
-    return False
+    # A LightningModule may bring the callback to any trainer.
+    own_callbacks = getattr(getattr(trainer, "lightning_module", None), "configure_callbacks", list)
+    return if_unsure and (tracer.is_unsure or is_user_module(own_callbacks.__module__))
 
 
 def _is_entry(frame: FrameType, trainer: Any) -> bool:
     return frame.f_code.co_name in _TRAINING_METHODS and frame.f_locals.get("self") is trainer
 
 
-def _may_train_again(frame: FrameType) -> bool:
+def _may_train_again(frame: FrameType, tracer: _Tracer) -> bool:
     if frame.f_code.co_name in _COMPREHENSIONS:
         return True
     position = _find_position(frame)
@@ -74,7 +80,8 @@ def _may_train_again(frame: FrameType) -> bool:
     path = path[scopes[-1] if scopes else 0 :]
     if any(isinstance(node, _REPEATERS) for node in path):
         return True
-    tracer, scope = _Tracer(), ChainMap({}, frame.f_locals, frame.f_globals)
+    scope = ChainMap({}, frame.f_locals, frame.f_globals)
+    tracer.finished_calls, tracer.followed_calls = set(), 0
     statements = [node for node in path[1:] if isinstance(node, ast.stmt)]
     if statements:
         tracer.finished_calls = {
@@ -136,15 +143,18 @@ def _list_later_statements(parent: ast.AST, child: ast.AST) -> list[ast.stmt]:
 class _Tracer:
     """Follows the callback through statements, without running any code of the script."""
 
-    def __init__(self) -> None:
-        self.has_found_training = False
+    def __init__(self, running: set[str]) -> None:
+        self.has_found_training = self.is_unsure = False
+        self._running = running  # the names of the functions that have led to this stage
         self.finished_calls: set[ast.AST] = set()
         self._entered: list[ast.FunctionDef] = []  # the functions whose calls are being followed
-        self._followed_calls = 0
+        self.followed_calls = 0
 
     def evaluate(self, node: ast.AST, scope: Scope) -> Any:
         if isinstance(node, ast.Name):
-            return scope.get(node.id, _UNKNOWN)
+            value = scope.get(node.id, _UNKNOWN)
+            self.is_unsure |= _holds_callback(value, depth=0)  # it may be handed over in any way
+            return value
         if isinstance(node, ast.Attribute):
             if (name := ast.unparse(node)) in scope:  # a later statement has assigned it
                 return scope[name]
@@ -182,11 +192,13 @@ class _Tracer:
             callee = _read_attribute(receiver, call.func.attr)
             if receiver is _HOLDER:  # the results of a trainer's methods do not hold it
                 return _UNKNOWN
+            self.is_unsure |= call.func.attr in self._running and callee is _UNKNOWN
         else:
             callee = self.evaluate(call.func, scope)
         if isinstance(callee, partial | MethodType | FunctionType):
-            self._followed_calls += 1
-        if self._followed_calls > _MAX_FOLLOWED_CALLS:
+            self.followed_calls += 1
+        if self.followed_calls > _MAX_FOLLOWED_CALLS:
+            self.is_unsure = True
             return _merge([callee, arguments])
         if isinstance(callee, partial) and callee.func == self._enter:
             return callee(positional, named)
@@ -194,16 +206,21 @@ class _Tracer:
             positional, callee = [callee.__self__, *positional], callee.__func__
         if isinstance(callee, FunctionType) and (found := _find_definition(callee)):
             return self._enter(*found, positional, named)
-        return _merge([callee, arguments])
+        self.is_unsure |= isinstance(call.func, ast.Name) and call.func.id in self._running
+        return _HOLDER if _merge([callee, arguments]) is _HOLDER else _construct(callee, named)
 
     def _enter(
         self, function: ast.FunctionDef, outer: Scope, positional: list[Any], named: dict[str, Any]
     ) -> Any:
         """Returns what a function of the script returns."""
         if function in self._entered or len(self._entered) > _MAX_CALL_DEPTH:
+            self.is_unsure |= function.name in self._running
             return _UNKNOWN
         names = [a.arg for a in (*function.args.posonlyargs, *function.args.args)]
-        own = dict.fromkeys(names, _UNKNOWN) | dict(zip(names, positional, strict=False)) | named
+        defaults = function.args.defaults
+        are_plain = defaults and all(isinstance(d, ast.Constant | ast.Tuple) for d in defaults)
+        own = dict.fromkeys(names, _PLAIN if are_plain else _UNKNOWN)
+        own |= dict(zip(names, positional, strict=False)) | named
         if function.args.kwarg:
             own[function.args.kwarg.arg] = _merge(list(named.values()))
         scope = ChainMap(own, outer)
@@ -217,6 +234,17 @@ class _Tracer:
                 if any(isinstance(node, ast.Return) for node in ast.walk(statement))
             ]
         )
+
+
+def _construct(callee: Any, named: dict[str, Any]) -> Any:
+    """Returns the result of a call that is not followed. A library's class adds no callback."""
+    if isinstance(callee, partial):
+        callee, named = callee.func, callee.keywords | named
+    is_of_library = inspect.isclass(callee) and not is_user_module(
+        getattr(callee.__init__, "__module__", "")
+    )
+    given = _merge([named.get("callbacks"), named.get("")])
+    return _PLAIN if is_of_library and given is _PLAIN else _UNKNOWN
 
 
 def _find_definition(function: FunctionType) -> tuple[ast.FunctionDef, Scope] | None:
@@ -255,7 +283,11 @@ def _read_attribute(owner: Any, name: str) -> Any:
     """Returns an attribute without running a property."""
     if owner is _HOLDER or owner is _UNKNOWN:
         return _UNKNOWN
+    if owner is _PLAIN:
+        return _PLAIN
     value = inspect.getattr_static(owner, name, _UNKNOWN)
+    if isinstance(value, property):
+        return _UNKNOWN if is_user_module(getattr(value.fget, "__module__", "")) else _PLAIN
     is_method = isinstance(value, FunctionType) and not (
         inspect.ismodule(owner) or inspect.isclass(owner) or name in getattr(owner, "__dict__", ())
     )
@@ -264,7 +296,9 @@ def _read_attribute(owner: Any, name: str) -> Any:
 
 def _merge(values: list[Any]) -> Any:
     """Returns the value of something that is made of several values."""
-    return _HOLDER if any(map(_holds_callback, values)) else _UNKNOWN
+    if any(map(_holds_callback, values)):
+        return _HOLDER
+    return _UNKNOWN if any(value is _UNKNOWN for value in values) else _PLAIN
 
 
 def _holds_callback(value: Any, depth: int = _MAX_HOLDER_DEPTH) -> bool:

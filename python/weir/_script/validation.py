@@ -7,12 +7,14 @@ import importlib
 import re
 from collections import ChainMap
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
 import torch
 
 from weir._script.snapshot import undo_changes
+from weir._script.written_files import watch_files
+from weir._torch.ranks import Ranks
 
 LIGHTNING_PACKAGES = ("lightning.pytorch", "pytorch_lightning")
 """The two names of one library. Each refuses the other's classes."""
@@ -22,11 +24,26 @@ _COST_METRIC = re.compile(r"(_time|(^|_)(runtime|(samples|steps)_per_second)|_me
 _UNRESTORED = ("model", "model_wrapped", "train_dataset", "eval_dataset", "_eval_dataloaders")
 
 
-def validate_transformers(trainer: Any) -> tuple[dict[str, Any], int]:
+@contextmanager
+def _undo_unless_saved(ranks: Ranks | None, *roots: Any) -> Iterator[ExitStack]:
+    """Undoes a validation's changes to the script's objects, unless it has written a file.
+
+    A file cannot be undone, and attributes such as the best loss so far must agree with it. All
+    ranks decide alike, since usually only one of them writes. The stack takes further undo steps.
+    """
+    with undo_changes(*roots) as keep_changes, ExitStack() as undo, watch_files() as has_written:
+        yield undo
+        if ranks is not None and any(ranks.gather(has_written())):
+            keep_changes()
+            undo.pop_all()
+
+
+def validate_transformers(trainer: Any, ranks: Ranks | None = None) -> tuple[dict[str, Any], int]:
     """Returns the metrics of `trainer.evaluate()` without their prefix, and the number of samples.
 
     Args:
         trainer: The `transformers.Trainer`. It logs nothing, and calls none of its callbacks.
+        ranks: The client's ranks. Without them all attributes are restored, as in 0.5.0.
 
     """
     run_loop, samples = trainer.evaluation_loop, 0
@@ -39,11 +56,12 @@ def validate_transformers(trainer: Any) -> tuple[dict[str, Any], int]:
 
     own = [value for name, value in vars(trainer).items() if name not in _UNRESTORED]
     with (
-        undo_changes(trainer.state, trainer.control, *own),
+        undo_changes(trainer.state, trainer.control, trainer.args),
+        _undo_unless_saved(ranks, *own) as undo,
         replace_attributes(trainer, evaluation_loop=run_counted_loop, log=_do_nothing),
-        replace_attributes(trainer.callback_handler, callbacks=[]),
-        replace_attributes(trainer, **_list_scalars(trainer)),
+        replace_attributes(trainer.callback_handler, call_event=lambda *_, **__: trainer.control),
     ):
+        undo.callback(vars(trainer).update, _list_scalars(trainer))
         measured = trainer.evaluate() or {}
     metrics = {
         name.removeprefix("eval_"): value
@@ -85,7 +103,9 @@ def find_validation_data(trainer: Any) -> Any:
     return source.dataloader() if validates and source.is_defined() else None
 
 
-def validate_lightning(trainer: Any, loaders: Any) -> tuple[dict[str, Any], int]:
+def validate_lightning(
+    trainer: Any, loaders: Any, ranks: Ranks | None = None
+) -> tuple[dict[str, Any], int]:
     """Returns what the module logs in a validation epoch, and the number of samples.
 
     `Trainer.validate` would tear down the running `fit`, so this runs a second instance of the loop
@@ -94,6 +114,7 @@ def validate_lightning(trainer: Any, loaders: Any) -> tuple[dict[str, Any], int]
     Args:
         trainer: The Lightning trainer.
         loaders: A data loader, or several.
+        ranks: The client's ranks. Without them all attributes are restored, as in 0.5.0.
 
     """
     epoch_loop = trainer.fit_loop.epoch_loop
@@ -105,25 +126,33 @@ def validate_lightning(trainer: Any, loaders: Any) -> tuple[dict[str, Any], int]
     logged: dict[str, Any] = {}
     connector = type(trainer._logger_connector)(trainer)
     connector._callback_metrics = ChainMap(logged, trainer._logger_connector._callback_metrics)
+    connector._logged_metrics.update(trainer._logger_connector._logged_metrics)
+    connector._progress_bar_metrics.update(trainer._logger_connector._progress_bar_metrics)
     connector.log_metrics = _do_nothing
     state = copy.copy(trainer.state)
     state.stage = fit_loop._stage
     batch_sizes: list[int] = []
-    counter = import_lightning(trainer, "callbacks").Callback()
-    counter.on_validation_batch_start = lambda _, __, batch, *___: batch_sizes.append(
-        count_samples(batch) or 1
-    )
+    calls = import_lightning(trainer, "trainer.call")
+    call_callbacks = calls._call_callback_hooks
+
+    def count_batch(caller: Any, hook: str, *args: Any, **named: Any) -> None:
+        if caller is not trainer:  # a hook may run a trainer of its own
+            call_callbacks(caller, hook, *args, **named)
+        elif hook == "on_validation_batch_start":
+            batch_sizes.append(count_samples(args[0]) or 1)
+
     schedulers = [config.scheduler for config in trainer.lr_scheduler_configs]
     with (
-        undo_changes(trainer.lightning_module, *trainer.optimizers, *schedulers),
+        _undo_unless_saved(ranks, trainer.lightning_module, *trainer.optimizers, *schedulers),
         replace_attributes(trainer, **_list_scalars(trainer)),  # such as should_stop
         replace_attributes(
             trainer,
             state=state,
-            callbacks=[counter],
             profiler=import_lightning(trainer, "profilers").PassThroughProfiler(),
             _logger_connector=connector,
         ),
+        # The callbacks stay in place, since a hook may read trainer.checkpoint_callback.
+        replace_attributes(calls, _call_callback_hooks=count_batch),
         replace_attributes(epoch_loop, val_loop=loop),
         # Every rank measures all samples, so that no metric depends on the number of ranks.
         replace_attributes(trainer._accelerator_connector, use_distributed_sampler=False),
