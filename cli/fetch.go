@@ -48,7 +48,7 @@ func (c *fetchCmd) fetchRun(ctx context.Context, term console.Terminal, address 
 	if err != nil {
 		return err
 	}
-	folder, err := runfolder.Create(c.Out, runfolder.DefaultParent, filepath.Base(f.Name))
+	folder, err := runfolder.Create(c.Out, runfolder.DefaultParent, f.Name)
 	if err != nil {
 		return err
 	}

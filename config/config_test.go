@@ -206,8 +206,8 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 		},
 		{"split", "evaluate: {split: train}", nil, `x.yaml:1: evaluate.split: "train": must be one of test, validation`},
 		{
-			"a name with a slash", "name: a/b", nil,
-			`x.yaml:1: name: "a/b": must be a valid folder name: not empty, no slashes, at most 100 bytes`,
+			"the name of the parent folder", "name: ..", nil,
+			`x.yaml:1: name: "..": must be a valid folder name: not empty, at most 100 bytes`,
 		},
 
 		{

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"reflect"
 	"slices"
-	"strings"
 
 	"weir/aggregate"
 	"weir/compress"
@@ -93,8 +92,8 @@ func (c Config) validateKeys() kind.Faults {
 }
 
 func (c *validator) checkName() {
-	ok := c.Name != "" && c.Name != "." && c.Name != ".." && len(c.Name) <= maxNameBytes && !strings.ContainsAny(c.Name, `/\`)
-	c.require(ok, "name", "must be a valid folder name: not empty, no slashes, at most %d bytes", maxNameBytes)
+	ok := c.Name != "" && c.Name != "." && c.Name != ".." && len(c.Name) <= maxNameBytes
+	c.require(ok, "name", "must be a valid folder name: not empty, at most %d bytes", maxNameBytes)
 }
 
 // problemKind returns the value of problem.kind.

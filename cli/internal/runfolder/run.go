@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"weir/cli/console"
@@ -72,6 +73,9 @@ func Create(out, parent, name string) (*dirlock.Folder, error) {
 // DefaultParent holds the folders of runs without --out.
 const DefaultParent = "runs"
 
+// ConvertName returns a run's name as its folder spells it.
+func ConvertName(name string) string { return strings.NewReplacer("/", "_", `\`, "_").Replace(name) }
+
 // NextRunFolder returns parent/name-N, where N is one more than the highest number in use.
 func NextRunFolder(parent, name string) (string, error) {
 	entries, err := os.ReadDir(parent)
@@ -84,12 +88,12 @@ func NextRunFolder(parent, name string) (string, error) {
 			last = max(last, n)
 		}
 	}
-	return filepath.Join(parent, name+"-"+strconv.Itoa(last+1)), nil
+	return filepath.Join(parent, ConvertName(name)+"-"+strconv.Itoa(last+1)), nil
 }
 
 // parseFolderNumber returns the N of a folder called name-N.
 func parseFolderNumber(folder, name string) (int, bool) {
-	if len(folder) <= len(name)+1 || folder[:len(name)+1] != name+"-" {
+	if name = ConvertName(name); len(folder) <= len(name)+1 || folder[:len(name)+1] != name+"-" {
 		return 0, false
 	}
 	n, err := strconv.Atoi(folder[len(name)+1:])
