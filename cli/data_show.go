@@ -53,6 +53,7 @@ func (c *dataShowCmd) Run(term console.Terminal) error {
 		return console.Usagef("%s: %v", c.File, strings.TrimPrefix(err.Error(), path+": "))
 	}
 	fmt.Fprintln(term.Out, learn.Summary(set, nil))
+	printNotes(term, set.Name, set.TestWarnings)
 	if len(set.Columns) == 0 {
 		return nil
 	}

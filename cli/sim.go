@@ -66,7 +66,7 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 	loaded, result, err := j.Simulate(ctx, simulate.Options{
 		Machine: problem.Machine{Data: c.Data, Attached: c.Attach, Print: p.PrintLine},
 		Opened: func(d *problem.Description) {
-			p.PrintDataSummary(d.Source())
+			p.PrintDataSummary(d.Source(), d.Partition)
 			p.PrintChoices(append(j.Config.DescribeRun().Choices, d.Choices...))
 		},
 		Progress: func(at simulate.Progress) {

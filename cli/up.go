@@ -148,7 +148,7 @@ func (r *clusterRun) newObserver(p *display.Progress) local.Observer {
 		}
 		if s.Data != data {
 			data = s.Data
-			p.PrintDataSummary(data)
+			p.PrintDataSummary(data, s.Partition)
 		}
 		if !hasShownGuesses && s.Choices != nil {
 			hasShownGuesses = true

@@ -88,7 +88,7 @@ func (c Config) problemRun(on problem.Machine) problem.Run {
 		Local: c.localSettings(), Rules: problem.RulesNumbered(uint8(c.Rules())),
 	}
 	r.OwnData, r.MustValidate = c.Clients.OwnData, !c.Clients.OwnData || c.IsSet("evaluate.by")
-	r.IsUnlimited = c.Stop == Stop{}
+	r.IsUnlimited, r.StatesPartition = c.Stop == Stop{}, c.IsSet("problem.partition")
 	by, selects := c.Selection.Rule.(selection.ByProgram)
 	r.CallsCombine, r.CallsSelect, r.SelectionArgs = c.Combines(), selects, by.Args
 	if semantics.Has(c.Rules(), semantics.StartSuppliesConstants) {
@@ -130,9 +130,20 @@ func (c Config) changedLocalKeys() (keys []string) {
 // through.
 func (c Config) addLocationToError(err error) error {
 	if f := new(kind.Fault); errors.As(err, &f) {
+		if f.Key == "clients.count" {
+			f.Key = c.findCapacityKey()
+		}
 		return c.Fault(f.Key, "%w", f.Err)
 	}
 	return err
+}
+
+// findCapacityKey returns the key that sets the number of clients for which the problem needs data.
+func (c Config) findCapacityKey() string {
+	if c.Clients.Maximum > 0 {
+		return "clients.maximum"
+	}
+	return "clients.count"
 }
 
 // Described is an open problem, or only its description.
@@ -178,10 +189,7 @@ func Open[T problem.Float](ctx context.Context, c Config, on problem.Machine) (p
 // Fits returns an error if the opened problem does not match the config. Every client must have
 // data. In a private description, a sample count of 0 marks a client of another worker.
 func (c Config) Fits(d *problem.Description) error {
-	countKey := "clients.count"
-	if c.Clients.Maximum > 0 {
-		countKey = "clients.maximum"
-	}
+	countKey := c.findCapacityKey()
 	if n := d.Clients(); n != c.Clients.Capacity() {
 		return c.Fault(countKey, "must be %d, the number of clients that the problem has data for", n)
 	}

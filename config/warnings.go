@@ -33,6 +33,10 @@ func (c Config) Warnings() []error {
 		warn("aggregate.kind", "runs FedBuff, but this copy of a run's config.yaml no longer says whether that run had the default policy "+
 			"(if it had, write adaptive; if not, add origin: {policy: fedbuff})")
 	}
+	// In other runs the problem warns, with figures from the data, which a private run withholds.
+	if c.Privacy.Enabled() && c.isOn("problem.clients") && c.lookupText("problem.partition.kind") != "natural" {
+		warn("problem.clients", "is ignored by this partition, which mixes its owners' rows (try problem.partition.kind=natural)")
+	}
 	lr, beta := 0., 0.
 	o, predictable := c.Outer.Optimiser.(outer.Predictable)
 	if predictable {

@@ -62,6 +62,10 @@ type Description struct {
 	Warnings []string `json:",omitzero"` // for the run's summary
 	// Choices are the settings that the problem has guessed from its data or its machine.
 	Choices []kind.ResolvedSetting `json:",omitzero"`
+	// Partition says how the data set was divided among the clients, for display; it may be empty.
+	Partition string `json:",omitzero"`
+	// ClientNames has the site or user that each client stands for, if the data set names them.
+	ClientNames []string `json:",omitzero"`
 }
 
 // Preprocessing describes how to convert a sample to a model input, and an output to a class or
@@ -269,6 +273,7 @@ func (d *Description) Digest() string {
 	shared.Data, shared.Content, shared.Warnings, shared.Choices = "", "", nil, nil
 	shared.Unweighted = false                                  // equal weights are the same problem, whether declared or assumed
 	shared.Saved, shared.Order, shared.HFConfig = nil, nil, "" // the form of the model file does not affect training
+	shared.Partition, shared.ClientNames = "", nil
 	shared.FrozenDigest, shared.OpenMetrics = "", false
 	if d.OpenMetrics {
 		shared.Measures = nil

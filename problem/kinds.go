@@ -76,6 +76,8 @@ type Run struct {
 	PrivateSGD *PrivateSGD
 	// ChangedLocalKeys lists the keys of the section local that differ from their defaults.
 	ChangedLocalKeys []string
+	// StatesPartition is true if the user has chosen how the data is divided. It decides only on a warning.
+	StatesPartition bool
 	// NeedsESS is true if the staleness rule depends on the effective sample size of a round.
 	NeedsESS bool
 	// IsUnlimited is true if the config has no stop condition, so that only its scripts end the run.

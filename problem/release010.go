@@ -8,5 +8,6 @@ func (d *Description) FirstDigest() string {
 	legacy.Unweighted, legacy.Private, legacy.Content = false, false, ""
 	legacy.Saved, legacy.HFConfig, legacy.Warnings = nil, "", nil
 	legacy.FrozenDigest, legacy.Order = "", nil
+	legacy.Partition, legacy.ClientNames = "", nil
 	return legacy.hashJSON()
 }

@@ -90,10 +90,11 @@ type Summary struct {
 	Name           string                 `json:"name"`
 	Kind           string                 `json:"kind"` // sim, cluster
 	Seed           uint64                 `json:"seed"`
-	Data           string                 `json:"data,omitempty"`    // one-line description of the data set
-	Methods        []config.Method        `json:"methods,omitempty"` // the active parts of the algorithm
-	Choices        []kind.ResolvedSetting `json:"choices,omitempty"` // what weir derived or guessed, and the methods do not explain
-	IsEmulated     bool                   `json:"emulated,omitzero"` // a cluster's times come from the config, not from its machines
+	Data           string                 `json:"data,omitempty"`      // one-line description of the data set
+	Partition      string                 `json:"partition,omitempty"` // how the data set was divided among the clients
+	Methods        []config.Method        `json:"methods,omitempty"`   // the active parts of the algorithm
+	Choices        []kind.ResolvedSetting `json:"choices,omitempty"`   // what weir derived or guessed, and the methods do not explain
+	IsEmulated     bool                   `json:"emulated,omitzero"`   // a cluster's times come from the config, not from its machines
 	Clients        int                    `json:"clients"`
 	Parameters     int                    `json:"parameters"`
 	Versions       uint64                 `json:"versions"`
@@ -113,6 +114,7 @@ type Summary struct {
 	ByClient       map[string]Spread      `json:"by_client,omitempty"`      // per-client statistics of the last evaluation (evaluate.by: clients)
 	Measures       []string               `json:"measures,omitempty"`       // metrics that a trainer declares, the most important first
 	Sites          []Site                 `json:"sites,omitempty"`          // results by site, on a cluster with clients.own_data
+	ClientNames    []string               `json:"client_names,omitempty"`   // by client: its site or user in the data set
 	Refusals       string                 `json:"refusals,omitempty"`       // the sites that refused the run, and why; added by weir fetch
 	TimeToTarget   *TimeToTarget          `json:"time_to_target,omitempty"`
 	Updates        UpdateCounts           `json:"updates"`

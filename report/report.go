@@ -295,6 +295,10 @@ func describeData(runs []loadedRun) []string {
 	for _, of := range []func(loadedRun) string{whole, set} {
 		text := of(runs[0])
 		if text != "" && !slices.ContainsFunc(runs, func(l loadedRun) bool { return of(l) != text }) {
+			partition := runs[0].Summary.Partition
+			if partition != "" && !slices.ContainsFunc(runs, func(l loadedRun) bool { return l.Summary.Partition != partition }) {
+				text += ". Partition " + partition
+			}
 			return []string{"Data: " + text + "."}
 		}
 	}

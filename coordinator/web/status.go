@@ -10,20 +10,21 @@ import (
 
 // Status is the state of the cluster and the run as one node knows it.
 type Status struct {
-	Run     string                 `json:"run"`
-	Data    string                 `json:"data,omitempty"`    // the workers' data source, once known
-	Choices []kind.ResolvedSetting `json:"choices,omitempty"` // what the workers have guessed from their data
-	Node    string                 `json:"node"`              // the node that reports this
-	Version uint64                 `json:"version"`
-	Leader  string                 `json:"leader"` // empty without a leader
-	Time    float64                `json:"time_seconds"`
-	Done    float64                `json:"done"` // completed fraction of the run
-	Stopped string                 `json:"stopped,omitempty"`
-	Waiting int                    `json:"waiting,omitzero"`       // clients still needed to start the run; from the leader
-	Awaits  []string               `json:"waits_for,omitempty"`    // workers or clients that the run is stalled on; from the leader
-	Stall   string                 `json:"stall,omitempty"`        // why the run's rules keep the model from changing
-	Model   float64                `json:"initial_model,omitzero"` // fraction of the initial model received; 0 once it is complete
-	Window  int                    `json:"window"`                 // updates in the open window
+	Run       string                 `json:"run"`
+	Data      string                 `json:"data,omitempty"`      // the workers' data source, once known
+	Partition string                 `json:"partition,omitempty"` // how the data is divided among the clients
+	Choices   []kind.ResolvedSetting `json:"choices,omitempty"`   // what the workers have guessed from their data
+	Node      string                 `json:"node"`                // the node that reports this
+	Version   uint64                 `json:"version"`
+	Leader    string                 `json:"leader"` // empty without a leader
+	Time      float64                `json:"time_seconds"`
+	Done      float64                `json:"done"` // completed fraction of the run
+	Stopped   string                 `json:"stopped,omitempty"`
+	Waiting   int                    `json:"waiting,omitzero"`       // clients still needed to start the run; from the leader
+	Awaits    []string               `json:"waits_for,omitempty"`    // workers or clients that the run is stalled on; from the leader
+	Stall     string                 `json:"stall,omitempty"`        // why the run's rules keep the model from changing
+	Model     float64                `json:"initial_model,omitzero"` // fraction of the initial model received; 0 once it is complete
+	Window    int                    `json:"window"`                 // updates in the open window
 
 	Updates     record.UpdateCounts `json:"updates"`
 	BytesUp     uint64              `json:"bytes_up"`

@@ -16,7 +16,7 @@ import (
 type Config struct {
 	Dataset      dataset.Name `yaml:"dataset" doc:"data set: synthetic, a name, FORMAT:PATH, or own:FILE for a table at each site; weir data list shows names and formats"`
 	Label        string       `yaml:"label" example:"diagnosis" doc:"label column of a table, by name or, without a header, by number from 1; by default the column named label, class or target, or else the last"`
-	Owners       string       `yaml:"clients" example:"hospital" doc:"client column of a table, which assigns each row to a client; by default the column named client"`
+	Owners       string       `yaml:"clients" example:"hospital" doc:"client column of a table, which assigns each row to a client under the partition natural; by default the column named client"`
 	Missing      string       `yaml:"missing" before:"refuse" options:"refuse,drop,mean" doc:"missing values in a table: report an error, drop their rows, or impute the column mean"`
 	Categories   string       `yaml:"categories" before:"refuse" options:"refuse,columns,drop" doc:"categorical columns of a table: report an error, one-hot encode them, or drop them"`
 	Exclude      []string     `yaml:"exclude" example:"[name, lab_*]" doc:"columns of a table to leave out; * matches any text"`

@@ -72,10 +72,13 @@ func (c Config) open(r problem.Run) (*Problem, error) {
 	if err := p.applyWarmStartPreprocessing(&r); err != nil {
 		return nil, err
 	}
+	whole := p.dataSet // a validation split has no owners
 	if err := p.partitionData(c.Partition, r); err != nil {
 		return nil, err
 	}
+	p.announcePartition(c, whole, &r)
 	if !r.Validation {
+		p.Warnings = append(p.Warnings, p.dataSet.TestWarnings...)
 		p.unknownTestRows = p.dataSet.UnknownTestRows
 	}
 	if err := errors.Join(p.chooseEvaluationSplit(&r), p.choosePositiveClass(c.Positive)); err != nil {

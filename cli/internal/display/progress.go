@@ -132,12 +132,15 @@ func (p *Progress) PrintMethods(cfg config.Config) {
 }
 
 // PrintDataSummary prints a description of the run's data, unless progress is off.
-func (p *Progress) PrintDataSummary(text string) {
+func (p *Progress) PrintDataSummary(text, partition string) {
 	if p.out == nil || text == "" {
 		return
 	}
 	p.ClearLine()
 	fmt.Fprintf(p.out, "data: %s\n", text)
+	if partition != "" { // on a line of its own, since scripts match the whole first line
+		fmt.Fprintf(p.out, "data: partition %s\n", ReplaceUnprintable(partition))
+	}
 }
 
 // ClearLine erases the progress line on a terminal.

@@ -191,10 +191,19 @@ func (r *Rows) checkColumn(in modelInput, inputs []modelInput, missing string) e
 		return fmt.Errorf("line %d, column %s: %q: missing value; add --set problem.missing=mean to impute the training mean, or =drop",
 			c.Gap.Line, c.Name, c.Gap.Text)
 	}
-	isKnown := func(word string) bool { return slices.Contains(inputs, modelInput{in.column, word}) }
-	unknown := slices.DeleteFunc(slices.Clone(c.Words), isKnown)
+	rowsByCode, unknown := map[float64]int{}, map[string]int{}
+	for i := 0; i < r.table.Rows && c.Words != nil; i++ {
+		if code := r.table.Row(i)[in.column]; !math.IsNaN(code) {
+			rowsByCode[code]++
+		}
+	}
+	for code, word := range c.Words {
+		if !slices.Contains(inputs, modelInput{in.column, word}) {
+			unknown[word] = rowsByCode[float64(code)]
+		}
+	}
 	if len(unknown) > 0 {
-		r.Notes = append(r.Notes, fmt.Sprintf("column %s has categories that the model does not know: %s", c.Name, joinTruncated(unknown)))
+		r.Notes = append(r.Notes, describeUnknownCategories(c.Name, unknown))
 	}
 	return nil
 }

@@ -90,6 +90,7 @@ func (f *dataFrame) buildSet() (*Set, error) {
 	set.Train, set.Notes, set.Guesses = train, f.notes, f.listGuesses(set)
 	if len(f.test) > 0 {
 		test.values, set.Test = s.standardisedValues(f.test, test.Len()), test
+		set.TestWarnings = f.listUnknownTestCategories()
 		if warning := trainTestOverlapWarning(train, test); warning != "" {
 			set.Notes = append(set.Notes, warning)
 		}
@@ -123,7 +124,7 @@ func (f *dataFrame) selectFeatures(set *Set) error {
 		case i == f.labelColumn:
 			info.Use = "class"
 		case i == f.clientColumn:
-			info.Use = "client"
+			info.Use = ClientUse
 		case f.isExcluded[i]:
 			info.Use = "left out: problem.exclude"
 		default:

@@ -42,10 +42,14 @@ type Set struct {
 	Notes   []string               // notes for the user on what was guessed or dropped
 	Guesses []kind.ResolvedSetting // the keys that were guessed from the table
 
-	UnknownTestRows int // test samples that were left out, because no training sample has their label
+	TestWarnings    []string // what is wrong with the test samples that remain
+	UnknownTestRows int      // test samples that were left out, because no training sample has their label
 
 	HasGuessedTestTable bool // the name of the test table is not that of the training table with test for train
 }
+
+// ClientUse is the Use of the column that has the owners.
+const ClientUse = "client"
 
 // Column says what a column of a table is used for.
 type Column struct {

@@ -181,7 +181,7 @@ func (t *OwnTable) Encode(schema *problem.Schema) (set *Set, unknownTestRows int
 			t.rule.formatRows(unknown)))
 	}
 	if test.Len() > 0 {
-		set.Test = test
+		set.Test, set.Notes = test, append(set.Notes, t.listUnknownTestCategories(schema)...)
 	}
 	return set, unknownTestRows, nil
 }

@@ -179,3 +179,31 @@ func FuzzAgreeSchema(f *testing.F) {
 		}
 	})
 }
+
+func TestASiteNamesTheColumnOfUnknownTestCategories(t *testing.T) {
+	const head = "dose,ward,label\n"
+	train := head + siteRows(20, "%d,east,%s", "no", "yes") + siteRows(20, "%d,west,%s", "no", "yes")
+	schema, err := agreeOn(t, train)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for rows, isNamed := range map[int]bool{1: false, 20: true} {
+		dir := t.TempDir()
+		for name, text := range map[string]string{"train.csv": train, "test.csv": train + siteRows(rows, "%d,secret,%s", "no")} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		table, err := ReadOwn("train.csv", Options{Folder: dir, Categories: Columns})
+		if err != nil {
+			t.Fatal(err)
+		}
+		set, _, err := table.Encode(schema)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if notes := strings.Join(set.Notes, "; "); strings.Contains(notes, "column ward") != isNamed || strings.Contains(notes, "secret") {
+			t.Errorf("%d rows: %s", rows, notes)
+		}
+	}
+}

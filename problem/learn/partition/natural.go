@@ -22,7 +22,7 @@ var naturalKind = kind.Kind[Rule]{
 func (Natural) IsPredefined() {}
 
 // Assign implements Rule.
-func (Natural) Assign(set *dataset.Set, clients int, _ *rand.Rand) (*Partition, error) {
+func (n Natural) Assign(set *dataset.Set, clients int, _ *rand.Rand) (*Partition, error) {
 	if set.Owners == nil {
 		return nil, problem.Fault("problem.partition.kind",
 			"%s has no natural owners of its samples: must be another kind, or a table with a column called client", set.Name)
@@ -30,13 +30,18 @@ func (Natural) Assign(set *dataset.Set, clients int, _ *rand.Rand) (*Partition, 
 	if clients > len(set.Owners) {
 		return nil, problem.Fault("clients.count", "must be at most %d, the number of natural owners of the %s in %s", len(set.Owners), set.Unit, set.Name)
 	}
+	lists := make([][]int32, clients)
+	for i, o := range n.ChooseOwners(set, clients) {
+		lists[i] = o.Samples
+	}
+	return New(lists), nil
+}
+
+// ChooseOwners returns the owner that each client stands for. The set must have enough owners.
+func (Natural) ChooseOwners(set *dataset.Set, clients int) []dataset.Owner {
 	bySize := slices.Clone(set.Owners)
 	slices.SortStableFunc(bySize, func(a, b dataset.Owner) int { return len(b.Samples) - len(a.Samples) })
 	chosen := bySize[:clients]
 	slices.SortFunc(chosen, func(a, b dataset.Owner) int { return int(a.Samples[0] - b.Samples[0]) })
-	lists := make([][]int32, clients)
-	for i, o := range chosen {
-		lists[i] = o.Samples
-	}
-	return New(lists), nil
+	return chosen
 }
