@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/cli/internal/flower"
 	"weir/config"
 	"weir/configs"
 )
@@ -91,8 +92,14 @@ func FindRoot(file string) string {
 
 func isExperimentName(name string) bool { return slices.Contains(listNames(experimentsFolder), name) }
 
-// isPath reports whether an argument cannot be a name, or is that of a file or folder, which wins.
+// isPath reports whether an argument cannot be a name, or is that of a file or a Flower app, which
+// wins. Any other folder, such as that of --out, hides no built-in name.
 func isPath(arg string) bool {
+	if info, err := os.Stat(arg); err == nil && info.IsDir() && (IsConfigName(arg) || isExperimentName(arg)) {
+		_, isApp := flower.FindAppFolder(arg)
+		_, err := os.Stat(filepath.Join(arg, "weir.yaml"))
+		return isApp || err == nil
+	}
 	_, err := os.Lstat(arg)
 	return err == nil || !namePattern.MatchString(arg)
 }

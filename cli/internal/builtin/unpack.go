@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"sync"
 
 	"weir/configs"
@@ -23,6 +24,19 @@ var computeFolderName = sync.OnceValue(func() string {
 	})
 	return fmt.Sprintf("configs-%x", digest.Sum(nil)[:6])
 })
+
+// unpackedPathPattern matches the path of a file that any build has unpacked, and captures its name.
+var unpackedPathPattern = regexp.MustCompile(`/weir[^/]*/configs-[0-9a-f]{12}/(.+)`)
+
+// UnpackAgain returns this build's copy of a file that some build has unpacked to path, or "".
+func UnpackAgain(path string) string {
+	if match := unpackedPathPattern.FindStringSubmatch(filepath.ToSlash(path)); match != nil {
+		if dir, err := unpackFiles(); err == nil {
+			return filepath.Join(dir, match[1])
+		}
+	}
+	return ""
+}
 
 // unpackFiles returns a folder that has the embedded files. It is a new temporary folder if the
 // user has no writable cache.

@@ -1,11 +1,11 @@
 package display
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 
 	"weir/cli/internal/builtin"
+	"weir/internal/words"
 )
 
 // FormatCommand returns the command line that runs a config with the given overrides.
@@ -17,15 +17,8 @@ func FormatCommand(command, path string, sets []string) string {
 	return text
 }
 
-var shellSafePattern = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
 // ShellQuote quotes a word for a POSIX shell, if it needs quoting.
-func ShellQuote(word string) string {
-	if shellSafePattern.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
+func ShellQuote(word string) string { return words.ShellQuote(word) }
 
 // ReplaceUnprintable replaces unprintable characters, so that text from the network cannot move the
 // cursor.

@@ -18,7 +18,6 @@ import (
 
 	"weir/aggregate"
 	"weir/cli/console"
-	"weir/cli/internal/display"
 	"weir/config"
 	"weir/internal/json"
 	"weir/internal/words"
@@ -260,7 +259,7 @@ func RunPostTraining(ctx context.Context, term console.Terminal, server *Server,
 		return err
 	}
 	if isLive, err := server.finish(ctx, dir, term.Err); err != nil {
-		return fmt.Errorf("the ServerApp failed after training (%w); the model is in %s", err, display.ShellQuote(runDir))
+		return fmt.Errorf("the ServerApp failed after training (%w); the model is in %s", err, words.ShellQuote(runDir))
 	} else if isLive {
 		return nil
 	}
@@ -268,7 +267,7 @@ func RunPostTraining(ctx context.Context, term console.Terminal, server *Server,
 	cmd.Dir, cmd.Stdout, cmd.Stderr = string(trainer.Folder), term.Err, term.Err
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("the ServerApp failed after training (%w); the model is in %s. Repeat this step with: %s finish %[2]s",
-			err, display.ShellQuote(runDir), strings.Join(trainer.Command, " "))
+			err, words.ShellQuote(runDir), strings.Join(trainer.Command, " "))
 	}
 	return nil
 }
@@ -345,6 +344,6 @@ clients:
 		return err
 	}
 	self, _ := os.Executable() //nolint:errcheck // on failure, the command on PATH is shown
-	_, err = fmt.Fprintf(term.Out, "wrote %s for this Flower app\nnext: %s sim %s\n", path, WeirCommand(self), display.ShellQuote(dir))
+	_, err = fmt.Fprintf(term.Out, "wrote %s for this Flower app\nnext: %s sim %s\n", path, WeirCommand(self), words.ShellQuote(dir))
 	return err
 }

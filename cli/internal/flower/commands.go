@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"weir/cli/internal/display"
+	"weir/internal/words"
 )
 
 // PythonCommand returns, as a YAML value, the Python interpreter that has the package weir. pip
@@ -41,7 +41,7 @@ func WeirCommand(self string) string {
 	if found, err := exec.LookPath("weir"); self == "" || err == nil && isSameFile(found, self) {
 		return "weir"
 	}
-	return display.ShellQuote(self)
+	return words.ShellQuote(self)
 }
 
 func isSameFile(a, b string) bool {

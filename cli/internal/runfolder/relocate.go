@@ -1,6 +1,7 @@
 package runfolder
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/cli/internal/builtin"
 	"weir/config"
 	"weir/internal/atomicfile"
 	"weir/record"
@@ -26,7 +28,7 @@ type movedFiles struct {
 }
 
 // FollowMovedFiles updates the paths in the run folder dir to where its input files are now, and
-// reports each change. It leaves a path alone if the path exists, or if it finds no file that matches.
+// reports each change. It leaves a user's path alone if the path exists, or if it finds no file that matches.
 func FollowMovedFiles(dir, dataDir string, notices io.Writer) error {
 	path := filepath.Join(dir, record.ConfigFile)
 	text, err := config.ReadFile(path)
@@ -47,7 +49,9 @@ func FollowMovedFiles(dir, dataDir string, notices io.Writer) error {
 		return nil
 	}
 	for _, from := range slices.Sorted(maps.Keys(m.moves)) {
-		fmt.Fprintf(notices, "weir: %s is gone: the run continues with %s\n", from, m.moves[from])
+		if !isPresent(from) {
+			fmt.Fprintf(notices, "weir: %s is gone: the run continues with %s\n", from, m.moves[from])
+		}
 	}
 	if len(m.digests) > 0 {
 		if err := m.moveDigests().write(dir); err != nil {
@@ -72,6 +76,11 @@ func listSearchRoots(dir, dataDir string) (roots []string) {
 
 // locate returns the present path of a key's file or folder.
 func (m *movedFiles) locate(key, path string) string {
+	// The cache may have been cleared. And a sweep finds the runs of another build only by this build's paths.
+	if own := builtin.UnpackAgain(path); own != "" && own != path && m.holdsSameFiles(path, own, !isPresent(path)) {
+		m.moves[path] = own
+		return own
+	}
 	if isPresent(path) {
 		return path
 	}
@@ -158,7 +167,7 @@ func holdsProgram(dir, command string) bool {
 func (m *movedFiles) moveDigests() FileDigests {
 	moved := FileDigests{}
 	for file, digest := range m.digests {
-		to := file
+		to := cmp.Or(m.moves[file], file)
 		for _, from := range slices.Sorted(maps.Keys(m.moves)) {
 			relative, err := filepath.Rel(from, file)
 			if candidate := filepath.Join(m.moves[from], relative); err == nil && !isPresent(to) && isPresent(candidate) {
