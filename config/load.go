@@ -89,7 +89,9 @@ func ParseStored(text []byte) (Config, error) {
 		file.values["clients.count"] = count
 	}
 	c, r := resolve(storedConfigName, file.values)
-	c.origin = &origin{file: storedConfigName, explicitSettings: file.values, fedBuffMeaning: stored.policy, isUnboundedSimulation: isUnbounded}
+	c.origin = &origin{
+		file: storedConfigName, explicitSettings: file.values, fedBuffMeaning: stored.policy, isUnboundedSimulation: isUnbounded,
+	}
 	c.convertFreeFormValues(parseScalar)
 	return c.UnderRules(stored.rules), joinErrors(append(file.errs, r.errs...))
 }
@@ -135,6 +137,7 @@ func load(path string, text []byte, sets []string, base ...string) (Config, erro
 	if machines != nil {
 		given["clients.digest"] = setting{location: location{rawValue: machines.Digest()}}
 	}
+	given.limitConcurrency()
 	c, r := resolve(path, given)
 	if filepath.Base(path) == storedConfigName && given.removeUnusedKeys(c.unusedKeys()) {
 		c, r = resolve(path, given)
@@ -159,6 +162,17 @@ func load(path string, text []byte, sets []string, base ...string) (Config, erro
 		return c, joinErrors(faults)
 	}
 	return c, c.Validate()
+}
+
+// limitConcurrency lowers a file's clients.concurrency to a clients.count that --set has put below it.
+func (s settings) limitConcurrency() {
+	count, concurrency := s["clients.count"], s["clients.concurrency"]
+	all, _ := strconv.Atoi(count.rawValue)          //nolint:errcheck // decoding reports it
+	active, _ := strconv.Atoi(concurrency.rawValue) //nolint:errcheck // decoding reports it
+	if count.setFlagArgument != "" && concurrency.setFlagArgument == "" && 0 < all && all < active {
+		concurrency.rawValue, concurrency.cause = count.rawValue, newCause(fmt.Sprint("clients.count is below the config's ", active))
+		s["clients.concurrency"] = concurrency
+	}
 }
 
 // parseBaseSettings parses the keys of LoadOver's base. They count as keys of the file, without a

@@ -73,6 +73,8 @@ func (c Config) traceSettings() (all []tracedSetting) {
 		s := tracedSetting{ResolvedSetting: kind.ResolvedSetting{Key: key, Value: c.formatValue(key, v), Origin: kind.OriginDefault}}
 		if rule, isImplied := implied[key]; isImplied {
 			s.Origin, s.Reason, s.isRoutine = kind.OriginImplied, rule.cause.reason, rule.cause.isRoutine
+		} else if why := explicit[key].cause.reason; why != "" {
+			s.Origin, s.Reason = kind.OriginImplied, why
 		} else if explicit[key].fromMachinesFile {
 			s.Origin, s.Reason, s.isRoutine = kind.OriginImplied, "clients.file lists that many", true
 		} else if key == "compress.feedback" && explicit[key].rawValue == "none" && s.Value != "none" {

@@ -20,7 +20,7 @@ type setting struct {
 	location
 	node             *yaml.Node // nil for a default, which has only location.rawValue
 	subPath          string     // for --set into a free-form section: the path of the value within it
-	cause            cause      // why the value is implied; empty for an explicit setting
+	cause            cause      // why the value is implied; empty for a value as the user wrote it
 	movedFrom        *yaml.Node // the value with which the run began, if its paths have moved since
 	fromMachinesFile bool       // derived from the machines in clients.file, not set by the user
 }
