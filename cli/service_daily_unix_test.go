@@ -40,6 +40,11 @@ func TestTheLifeOfASubmittedRun_Long(t *testing.T) {
 	m.login("ben")
 	m.joinWards("")
 	m.join("data: own", "c") // never takes part
+	// The maximum is valid only for the number of sites.
+	for _, seeds := range []string{"--seeds=0", "--seeds=2"} {
+		wantMatch(t, m.must("ada", "submit", "countdown/run.yaml", "--sites=a,b", "--dry-run", seeds,
+			"--set=clients={count: 100, maximum: 5}"), "setting clients.count to 2")
+	}
 	allow := func(run string) (review string) {
 		for _, site := range []string{"a", "b"} {
 			until(t, "a review of "+run, func() bool {

@@ -84,6 +84,9 @@ func (c *submitCmd) Run(ctx context.Context, term console.Terminal) error {
 // submit submits one run, and returns its address.
 func (c *submitCmd) submit(ctx context.Context, term console.Terminal) (string, error) {
 	cfg, err := flower.LoadConfig(c.Config, c.Set)
+	if c.countSitesAfter(ctx, term, err) {
+		cfg, err = flower.LoadConfig(c.Config, c.Set)
+	}
 	if err != nil {
 		return "", err
 	}
@@ -146,29 +149,21 @@ func (c *submitCmd) packForLocalQueue(term console.Terminal, cfg config.Config) 
 func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *member.Link,
 	cfg *config.Config,
 ) (b bundle.Bundle, err error) {
-	list := service.State{Name: l.Membership().Service}
 	if c.Sim {
-		return b, console.Usagef("--sim: the servers of %s do not run simulations: use weir sim, or the local queue", list.Name)
+		return b, console.Usagef("--sim: the servers of %s do not run simulations: use weir sim, or the local queue", l.Membership().Service)
 	}
 	if _, isApp := flower.FindAppFolder(c.Config); isApp {
 		if *cfg, err = flower.LoadConfigForSites(c.Config, c.Set); err != nil {
 			return b, err
 		}
 	}
-	var members []service.MemberStatus
-	if err := l.Call(ctx, "/members", nil, &members); err != nil {
-		return b, remote.RefusalAsUsageError(err)
-	}
-	for _, m := range members {
-		list.Members = append(list.Members, m.Member)
-	}
-	seats, err := list.NewAssignments(c.Sites)
+	seats, members, err := c.listSites(ctx, l)
 	if err != nil {
-		return b, console.Usagef("%v", err)
+		return b, err
 	}
 	if own := service.CountOwnDataSites(seats); own == len(seats) && own != cfg.Clients.Count {
-		fmt.Fprintf(term.Err, "weir: setting clients.count to %d, since each site of this run is one client\n", own)
-		if *cfg, err = flower.LoadConfigForSites(c.Config, append(c.Set, fmt.Sprint("clients.count=", own))); err != nil {
+		sets := c.overrideClientCount(term, own)
+		if *cfg, err = flower.LoadConfigForSites(c.Config, sets); err != nil {
 			return b, err
 		}
 	}

@@ -16,6 +16,9 @@ import (
 // before it submits the first.
 func (c *submitCmd) submitGrid(ctx context.Context, term console.Terminal) error {
 	points, err := c.listGridPoints()
+	if c.countSitesAfter(ctx, term, err) {
+		points, err = c.listGridPoints()
+	}
 	if err != nil {
 		return err
 	}

@@ -1,25 +1,77 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"weir/cli/console"
 	"weir/cli/internal/flower"
+	"weir/cli/internal/remote"
 	"weir/config"
 	"weir/internal/words"
 	"weir/problem"
 	"weir/problem/program"
 	"weir/service"
 	"weir/service/bundle"
+	"weir/service/member"
 )
 
 // versionedBuildPattern matches the builds since 0.3.0. Earlier builds do not know
 // clients.own_data.
 var versionedBuildPattern = regexp.MustCompile(`^weir \d+\.\d+\.\d+`)
+
+// listSites returns the sites to which the run will be offered, and all members of the service.
+func (c *submitCmd) listSites(ctx context.Context, l *member.Link) ([]service.SiteAssignment, []service.MemberStatus, error) {
+	var members []service.MemberStatus
+	if err := l.Call(ctx, "/members", nil, &members); err != nil {
+		return nil, nil, remote.RefusalAsUsageError(err)
+	}
+	list := service.State{Name: l.Membership().Service}
+	for _, m := range members {
+		list.Members = append(list.Members, m.Member)
+	}
+	seats, err := list.NewAssignments(c.Sites)
+	if err != nil {
+		return nil, nil, console.Usagef("%v", err)
+	}
+	return seats, members, nil
+}
+
+// overrideClientCount says that each site is one client, and returns the overrides with their number.
+func (c *submitCmd) overrideClientCount(term console.Terminal, sites int) []string {
+	fmt.Fprintf(term.Err, "weir: setting clients.count to %d, since each site of this run is one client\n", sites)
+	return append(slices.Clone(c.Set), fmt.Sprint("clients.count=", sites))
+}
+
+// siteCountTimeout limits how long an unreachable service delays the report of a config's error.
+const siteCountTimeout = 10 * time.Second
+
+// countSitesAfter sets clients.count from the sites after an error of the config, and reports whether it
+// has. Keys such as clients.maximum are valid only with that number. Counting only then keeps a config's
+// errors ahead of those of the service.
+func (c *submitCmd) countSitesAfter(ctx context.Context, term console.Terminal, loadErr error) bool {
+	if invalid := (*config.Error)(nil); !errors.As(loadErr, &invalid) || invalid.Key == "" || c.Config == "-" {
+		return false
+	}
+	l, err := remote.Connect(c.To)
+	if err != nil || l.Membership().Service == service.LocalName {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, siteCountTimeout)
+	defer cancel()
+	seats, _, err := c.listSites(ctx, l)
+	if err != nil || service.CountOwnDataSites(seats) != len(seats) {
+		return false
+	}
+	c.Set = c.overrideClientCount(term, len(seats))
+	return true
+}
 
 // loadConfigForSiteData sets clients.own_data for a trainer if every site of the run has its own
 // data, and checks that a run with own tables has no other sites.
