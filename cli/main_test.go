@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 }
 
 // quickScripts start no cluster, and few simulations.
-var quickScripts = []string{"apply", "config", "damaged", "diverge", "run", "usage"}
+var quickScripts = []string{"apply", "config", "damaged", "diverge", "owners", "rows", "run", "usage"}
 
 func TestScripts_Long(t *testing.T) {
 	suite.Long(t)

@@ -73,12 +73,11 @@ func (c *reportCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	if c.CSV {
-		rows, err := comparison.SpreadsheetRows()
-		if err != nil {
-			return err
+		keys := comparison.ListVariedKeys()
+		if !slices.ContainsFunc(keys, func(key string) bool { return key != "name" && key != "aggregate.kind" }) {
+			keys = nil // both have a column already, and scripts count the columns of such a table
 		}
-		printTableNotes(term.Err, comparison.Notes())
-		return csv.NewWriter(term.Out).WriteAll(rows)
+		return printComparisonCSV(term, comparison, keys)
 	}
 	if one != nil {
 		if err := printMachines(term.Out, comparison.Runs[0], &one.Summary); err != nil {
@@ -251,6 +250,16 @@ func printComparison(out io.Writer, c report.Comparison) error {
 		}
 	}
 	return nil
+}
+
+// printComparisonCSV prints a row for each run, and the table's notes on standard error.
+func printComparisonCSV(term console.Terminal, c report.Comparison, variedKeys []string) error {
+	rows, err := c.SpreadsheetRows(variedKeys...)
+	if err != nil {
+		return err
+	}
+	printTableNotes(term.Err, c.Notes())
+	return csv.NewWriter(term.Out).WriteAll(rows)
 }
 
 // printTableNotes prints the notes of a table as a list.

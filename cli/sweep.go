@@ -32,6 +32,7 @@ type sweepCmd struct {
 	dataFlag
 	Quiet bool `short:"q" help:"Print no progress."`
 	JSON  bool `name:"json" xor:"shard" help:"Print the comparison as JSON."`
+	CSV   bool `name:"csv" xor:"shard" help:"Print a row for each run as CSV, with a column for each varied key."`
 }
 
 func (sweepCmd) Help() string {
@@ -109,7 +110,9 @@ func (c *sweepCmd) Run(ctx context.Context, term console.Terminal) error {
 	defer folder.Close() //nolint:errcheck // the lock is also released when the process exits
 	ctx, end := folder.WithStopRequest(ctx)
 	defer end()
-	runner := sweep.Runner{Data: c.Data, DataFlag: c.formatDataFlag(), Jobs: c.Jobs, IsShard: c.Shard != "", Quiet: c.Quiet}
+	runner := sweep.Runner{
+		Data: c.Data, Metric: s.Metric, DataFlag: c.formatDataFlag(), Jobs: c.Jobs, IsShard: c.Shard != "", Quiet: c.Quiet,
+	}
 	runs, err := runner.SimulateAll(ctx, term, configs, part.SelectRuns(len(configs), s.Seeds), dir)
 	if errors.Is(err, context.Canceled) {
 		fmt.Fprintln(term.Err, "weir: interrupted; the same command continues the sweep")
@@ -140,9 +143,12 @@ func (c *sweepCmd) writeResults(term console.Terminal, s sweep.Spec, runs []*rec
 	if err := atomicfile.WriteBytes(filepath.Join(dir, "table.tex"), []byte(table)); err != nil {
 		return err
 	}
-	if c.JSON {
+	switch {
+	case c.JSON:
 		err = console.PrintJSON(term.Out, comparison)
-	} else {
+	case c.CSV:
+		err = printComparisonCSV(term, comparison, comparison.ListVariedKeys())
+	default:
 		err = printSweepTables(term, s, comparison, runs)
 	}
 	if err != nil {
@@ -155,6 +161,9 @@ func (c *sweepCmd) writeResults(term console.Terminal, s sweep.Spec, runs []*rec
 		}
 		if err := atomicfile.WriteBytes(filepath.Join(dir, p.File), picture); err != nil {
 			return err
+		}
+		if missing := comparison.ListMissingGlyphs(p); missing != "" {
+			fmt.Fprintf(term.Err, "weir: warning: the font of %s lacks the characters %.20q: use a file that ends in .svg\n", p.File, missing)
 		}
 	}
 	if !c.Quiet && !c.JSON {
@@ -193,23 +202,27 @@ func printSweepTables(term console.Terminal, s sweep.Spec, comparison report.Com
 	if s.Seeds > 1 {
 		seeds = fmt.Sprintf("%d seeds; mean ± standard error", s.Seeds)
 	}
-	fmt.Fprintf(term.Out, "%s (%s)\n\n", s.Title, seeds)
+	escape := func(text string) string { return display.EscapeBesideTable(term.Out, text) }
+	fmt.Fprintf(term.Out, "%s (%s)\n\n", escape(s.Title), seeds)
 	if err := display.PrintMetricTable(term.Out, comparison.Table()); err != nil {
 		return err
 	}
 	if notes := comparison.Notes(); notes != nil {
 		fmt.Fprintln(term.Out)
+		for i, note := range notes {
+			notes[i] = escape(note)
+		}
 		printTableNotes(term.Out, notes)
 	}
 	for _, caution := range comparison.Caveats() {
-		fmt.Fprintf(term.Out, "\n%s\n", caution)
+		fmt.Fprintf(term.Out, "\n%s\n", escape(caution))
 	}
 	for _, b := range s.Budgets {
 		table, err := comparison.CompareAtBudget(runs, b)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(term.Out, "\n%s\n\n", b.Title)
+		fmt.Fprintf(term.Out, "\n%s\n\n", escape(b.Title))
 		if err := display.PrintMetricTable(term.Out, table); err != nil {
 			return err
 		}

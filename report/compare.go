@@ -122,7 +122,8 @@ type ComparedRun struct {
 	culpritDataShare float64  // see criticalPathAnalysis
 
 	Dir            string                   `json:"dir"`
-	Label          string                   `json:"label"` // its pool's label, plus the seed if the pool has several runs
+	Label          string                   `json:"label"`  // its pool's label, plus the seed if the pool has several runs
+	Varied         map[string]string        `json:"varied"` // that of its pool
 	Name           string                   `json:"name"`
 	Kind           string                   `json:"kind"`
 	Aggregate      string                   `json:"aggregate,omitempty"` // aggregate.kind of its config
@@ -235,7 +236,7 @@ func compareRuns(all []loadedRun, times []criticalPathAnalysis, target *Target) 
 		coarse := slices.ContainsFunc(p.Runs, func(i int) bool { return c.Runs[i].Coarse })
 		for _, i := range p.Runs {
 			c.Runs[i].Label, c.Runs[i].Coarse = p.Label, coarse // timing only the slower runs would mislead
-			if len(p.Runs) > 1 {
+			if c.Runs[i].Varied = p.Varied; len(p.Runs) > 1 {
 				c.Runs[i].Label += fmt.Sprintf(", seed %d", c.Runs[i].Seed)
 			}
 		}

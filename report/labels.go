@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/internal/semantics"
 	"weir/kind"
 )
 
@@ -41,6 +42,9 @@ func (c *Comparison) labelPools(runs []loadedRun) {
 	var differences []config.SettingDifference
 	if len(configs) == len(c.Pools) { // otherwise a config has a kind that only another build knows
 		differences = config.CompareSettings(configs)
+		for i, values := range listVariedSettings(configs) {
+			c.Pools[i].Varied = values
+		}
 	}
 	all := append(settingKeys(current.runs), runKindKey)
 	varied := slices.DeleteFunc(slices.Clone(all), func(key string) bool {
@@ -48,9 +52,12 @@ func (c *Comparison) labelPools(runs []loadedRun) {
 	})
 	former.runs = current.runs
 	labels, keys := current.chooseLabels(varied, []string{runKindKey}, all)
-	formerLabels, _ := former.chooseLabels(all)
+	otherLabels, formerKeys := former.chooseLabels(all)
+	if !slices.ContainsFunc(runs, func(l loadedRun) bool { return semantics.Has(l.Rules, semantics.ExplainedSettings) }) {
+		labels, otherLabels, keys = otherLabels, labels, formerKeys // the programs of 0.4.0 know their runs by these
+	}
 	for i := range c.Pools {
-		c.Pools[i].Label, c.Pools[i].formerLabel = labels[i], formerLabels[i]
+		c.Pools[i].Label, c.Pools[i].otherLabel = labels[i], otherLabels[i]
 	}
 	c.Differences = slices.DeleteFunc(differences, func(d config.SettingDifference) bool { return slices.Contains(keys, d.Key) })
 	c.sharedChoices = findSharedChoices(current.runs)

@@ -60,8 +60,22 @@ func (c *Comparison) DrawPicture(loaded []*record.Loaded, p Picture) ([]byte, er
 		lines.Series = append(lines.Series, s)
 	}
 	figure := chart.Figure{LineChart: lines, Title: p.Title}
-	if strings.EqualFold(filepath.Ext(p.File), ".pdf") {
+	if p.isPDF() {
 		return figure.EncodePDF()
 	}
 	return figure.EncodeSVG(), nil
+}
+
+func (p Picture) isPDF() bool { return strings.EqualFold(filepath.Ext(p.File), ".pdf") }
+
+// ListMissingGlyphs returns the characters of a picture's title and legend that its file cannot show.
+func (c *Comparison) ListMissingGlyphs(p Picture) string {
+	if !p.isPDF() {
+		return ""
+	}
+	texts := append([]string{p.Title}, p.Runs...)
+	for i := 0; p.Runs == nil && i < len(c.Pools); i++ {
+		texts = append(texts, c.Pools[i].Label)
+	}
+	return chart.ListMissingPDFGlyphs(strings.Join(texts, ""))
 }

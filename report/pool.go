@@ -12,11 +12,12 @@ import (
 
 // Pool groups the runs of one config, which differ only in their seeds.
 type Pool struct {
-	Label   string              `json:"label"` // the name, plus the varied settings that distinguish pools of the same name
-	Runs    []int               `json:"runs"`  // indices into Comparison.Runs
+	Label   string              `json:"label"`  // the name, plus the varied settings that distinguish pools of the same name
+	Varied  map[string]string   `json:"varied"` // by key, the values of the stated settings in which the pools differ
+	Runs    []int               `json:"runs"`   // indices into Comparison.Runs
 	Figures map[string]Estimate `json:"figures"`
 
-	formerLabel string // the label in release 0.4.0, by which a sweep's file may still name the pool
+	otherLabel string // the label in other releases, by which a sweep's file may name the pool too
 }
 
 // Estimate is the mean of a statistic over the runs of a pool, with its standard error.

@@ -11,7 +11,9 @@ import (
 // SpreadsheetRows returns the compared runs as a table for spreadsheets: a header row, then a row
 // for each run. The columns are the flattened fields of the JSON output, such as metrics.loss.best;
 // lists are omitted, and so are a built-in classifier's further metrics, except for the one compared.
-func (c Comparison) SpreadsheetRows() ([][]string, error) {
+// The last columns are the given keys of ComparedRun.Varied.
+func (c Comparison) SpreadsheetRows(variedKeys ...string) ([][]string, error) {
+	const variedPrefix = "varied."
 	var names []string
 	cells := make([]map[string]string, len(c.Runs))
 	for i, r := range c.Runs {
@@ -21,7 +23,7 @@ func (c Comparison) SpreadsheetRows() ([][]string, error) {
 			if slices.Contains(r.classMetrics, metric) && metric != c.Metric && (c.Target == nil || metric != c.Target.Metric) {
 				return
 			}
-			if !slices.Contains(names, name) {
+			if !slices.Contains(names, name) && !strings.HasPrefix(name, variedPrefix) {
 				names = append(names, name)
 			}
 			cells[i][name] = EscapeFormula(cell)
@@ -29,6 +31,9 @@ func (c Comparison) SpreadsheetRows() ([][]string, error) {
 		if err != nil {
 			return nil, err
 		}
+	}
+	for _, key := range variedKeys {
+		names = append(names, variedPrefix+key)
 	}
 	rows := [][]string{names}
 	for _, run := range cells {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"time"
+	"unicode"
 
 	"codeberg.org/go-fonts/liberation/liberationsansregular"
 	"codeberg.org/go-pdf/fpdf"
@@ -16,14 +17,36 @@ func (f Figure) EncodePDF() ([]byte, error) {
 	pdf.SetCatalogSort(true) // with the fixed dates, the same figure gives the same bytes
 	pdf.SetCreationDate(time.Unix(0, 0).UTC())
 	pdf.SetModificationDate(time.Unix(0, 0).UTC())
-	pdf.AddUTF8FontFromBytes("sans", "", bytes.Clone(liberationsansregular.TTF)) // the library writes to its argument
-	pdf.SetFont("sans", "", figureFontSize)
+	setPDFFont(pdf)
 	pdf.AddPage()
 	pdf.SetLineJoinStyle("round")
 	f.drawOn(pdfSurface{pdf})
 	var out bytes.Buffer
 	err := pdf.Output(&out)
 	return out.Bytes(), err
+}
+
+func setPDFFont(pdf *fpdf.Fpdf) {
+	pdf.AddUTF8FontFromBytes("sans", "", bytes.Clone(liberationsansregular.TTF)) // the library writes to its argument
+	pdf.SetFont("sans", "", figureFontSize)
+}
+
+// maxPDFRune is the last character that the library handles: it indexes its tables by 16 bits.
+const maxPDFRune = 0xffff
+
+// ListMissingPDFGlyphs returns the characters of a text that the font of EncodePDF lacks.
+func ListMissingPDFGlyphs(text string) string {
+	pdf := fpdf.NewCustom(&fpdf.InitType{})
+	setPDFFont(pdf)
+	// The library tells a missing character only by its width, which a few letters share.
+	missingWidth := pdf.GetStringSymbolWidth("\u4e00")
+	return strings.Map(func(r rune) rune {
+		isCovered := unicode.In(r, unicode.Latin, unicode.Greek, unicode.Cyrillic)
+		if r > maxPDFRune || pdf.GetStringSymbolWidth(string(r)) == missingWidth && !isCovered {
+			return r
+		}
+		return -1
+	}, text)
 }
 
 // pdfSurface implements surface.
@@ -54,7 +77,7 @@ func (s pdfSurface) fillPolygon(points []point, color rgb, opacity float64) {
 
 func (s pdfSurface) writeCaption(c caption) {
 	text := strings.Map(func(r rune) rune {
-		if r > 0xffff { // the library indexes its tables by 16 bits
+		if r > maxPDFRune {
 			return '?'
 		}
 		return r

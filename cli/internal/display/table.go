@@ -3,6 +3,7 @@ package display
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -98,12 +99,32 @@ func PrintMetricTable(out io.Writer, rows [][]string) error {
 	return err
 }
 
+// EscapeBesideTable returns a title or a note in the format of PrintMetricTable.
+func EscapeBesideTable(out io.Writer, text string) string {
+	if IsTerminal(out) {
+		return text
+	}
+	return escapeMarkdown(text)
+}
+
+// markupPattern matches what Markdown would not show as it is. Programs read the tables too, so
+// harmless text such as test_accuracy or hidden=[64] stays.
+var markupPattern = regexp.MustCompile("[\\\\|*`~$\n]" + `|<|&#?\w+;|\]\(|\b_+|_+\b`)
+
+var markupEscaper = strings.NewReplacer(
+	`\`, `\\`, "|", `\|`, "*", `\*`, "`", "\\`", "~", `\~`, "$", `\$`, "_", `\_`, "(", `\(`, "<", "&lt;", "&", "&amp;", "\n", " ",
+)
+
+func escapeMarkdown(text string) string {
+	return markupPattern.ReplaceAllStringFunc(text, markupEscaper.Replace)
+}
+
 // formatMarkdown formats a table whose first row has the column names.
 func formatMarkdown(rows [][]string) string {
 	var b strings.Builder
 	for i, row := range rows {
 		for _, cell := range row {
-			b.WriteString("| " + strings.NewReplacer("|", `\|`, "\n", " ").Replace(cell) + " ")
+			b.WriteString("| " + escapeMarkdown(cell) + " ")
 		}
 		b.WriteString("|\n")
 		if i == 0 {

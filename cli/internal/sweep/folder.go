@@ -25,6 +25,7 @@ type sweepFolder struct {
 	mu        sync.Mutex
 	digests   runfolder.FileDigests
 	isIndexed map[string]bool     // by the run's folder
+	hasName   map[string]bool     // by the names of the runs
 	folders   map[string][]string // by the text of their config
 	changed   map[string]string   // by config: an input file that has changed since a run of it began
 	// rules is the oldest semantics version of the reusable runs; the whole sweep follows it, to stay comparable.
@@ -35,7 +36,7 @@ type sweepFolder struct {
 func openFolder(dir, dataDir string) (*sweepFolder, error) {
 	f := &sweepFolder{
 		dir: dir, dataDir: dataDir, digests: runfolder.FileDigests{}, rules: ledger.NewestRules,
-		isIndexed: map[string]bool{}, folders: map[string][]string{}, changed: map[string]string{},
+		isIndexed: map[string]bool{}, hasName: map[string]bool{}, folders: map[string][]string{}, changed: map[string]string{},
 	}
 	return f, f.indexNewRuns()
 }
@@ -64,7 +65,7 @@ func (f *sweepFolder) indexNewRuns() error {
 		if err != nil {
 			return err
 		}
-		f.isIndexed[run] = true
+		f.isIndexed[run], f.hasName[cfg.Name] = true, true
 		text := string(cfg.YAML())
 		if file != "" {
 			f.changed[text] = filepath.Base(file)
@@ -135,7 +136,7 @@ func (f *sweepFolder) claimRun(ctx context.Context, cfg config.Config, onWait fu
 // folder NAME-number if that is free, so that folders do not depend on the order in which shards start.
 func (f *sweepFolder) openRun(cfg config.Config, number int, existingDir string) (*record.Loaded, *runfolder.Run, error) {
 	if existingDir == "" {
-		out := filepath.Join(f.dir, fmt.Sprintf("%s-%d", cfg.Name, number))
+		out := filepath.Join(f.dir, fmt.Sprintf("%s-%d", runfolder.ConvertName(cfg.Name), number))
 		if os.Mkdir(out, 0o777) != nil {
 			out = ""
 		}

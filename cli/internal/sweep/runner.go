@@ -28,9 +28,12 @@ const maxParallelSimulations = 4
 type Runner struct {
 	Data     string // the folder of the data sets
 	DataFlag string // the --data flag for follow-up commands, or ""
+	Metric   string // the metric that ranks the runs, or ""
 	Jobs     int    // runs at the same time; 0 chooses
 	IsShard  bool   // other processes may work in the same folder
 	Quiet    bool
+
+	guessesTest map[[2]string]bool // by problem.dataset and problem.test: see requestMetric
 }
 
 // countJobs returns the number of runs to simulate at the same time.
@@ -62,11 +65,14 @@ func (c *Runner) SimulateAll(ctx context.Context, term console.Terminal, configs
 		p.printNotice(fmt.Errorf("an earlier release began %s, so its runs keep rules %d and their defaults; for the current ones, choose another --out",
 			dir, rules))
 	}
+	c.guessesTest = map[[2]string]bool{}
 	for i, index := range indices {
 		cfg := configs[index]
 		if kept, err := cfg.WithDefaultsOf(rules); err == nil { // this fails if that release did not support the config
 			cfg = kept
 		}
+		cfg.Name = folder.findStoredName(cfg.Name)
+		cfg = c.requestMetric(cfg)
 		// Runs are opened in order, because a run whose folder is taken gets the next free number.
 		run, j, release, err := c.openRun(running, folder, p, cfg, numbers[index])
 		group.Go(func() error {

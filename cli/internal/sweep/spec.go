@@ -104,7 +104,7 @@ func (s Spec) ExpandConfigs(file string, overrides, over []string) (all []config
 			}
 			sets := append(slices.Concat(r.Set, overrides), fmt.Sprintf("seed=%d", seed))
 			if r.Name != "" {
-				sets = append(sets, "name="+r.Name)
+				sets = append(sets, formatNameOverride(r.Name))
 			}
 			for _, own := range grid {
 				found, err := LoadVariants(path, sets, [][]string{own}) // the last variant has this grid point's overrides

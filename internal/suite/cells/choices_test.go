@@ -167,7 +167,7 @@ func describeSweep(t *testing.T, configs ...config.Config) (labels, notes string
 	t.Helper()
 	var runs []*record.Loaded
 	for _, c := range configs {
-		l := &record.Loaded{Config: c.Written(), Summary: record.Summary{Name: "run", Kind: "sim"}}
+		l := &record.Loaded{Config: c.Written(), Rules: c.Rules(), Summary: record.Summary{Name: "run", Kind: "sim"}}
 		l.Settings, _ = config.SettingsOfRun(l.Config)
 		runs = append(runs, l)
 	}
