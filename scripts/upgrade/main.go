@@ -166,9 +166,10 @@ func collectChecks(ctx context.Context, o options, releases []release, work stri
 		if err != nil {
 			return nil, fmt.Errorf("listing the configs of release %s: %w", r.version, err)
 		}
-		for _, c := range slices.Concat(p.apiChecks(), p.releaseTestChecks(), p.resumeChecks(), p.caseChecks(cases)) {
+		for _, c := range slices.Concat(p.apiChecks(), p.releaseTestChecks(), p.resumeChecks(), p.outputChecks(), p.caseChecks(cases)) {
 			c.name = r.version + "/" + c.name
-			isEssential := strings.Contains(c.name, "/api/") || strings.Contains(c.name, "/"+nearbyCasePrefix)
+			isEssential := strings.Contains(c.name, "/api/") || strings.Contains(c.name, "/output-kinds") ||
+				strings.Contains(c.name, "/"+nearbyCasePrefix)
 			c.slow = c.slow || len(r.laterVersions) > 0 && !isEssential && !isSampled(c.name, o.Seed, olderSampleDivisor) ||
 				schemaCheckPattern.MatchString(c.name) && !isSampled(c.name, o.Seed, schemaSampleDivisor)
 			if c.needsPython && python == "" {

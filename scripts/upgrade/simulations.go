@@ -5,10 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"sync"
 
@@ -193,23 +192,28 @@ func compareRuns(oldRun, run string, want, got result) (differences []difference
 	}
 	before, errBefore := describeRun(oldRun)
 	after, errAfter := describeRun(run)
-	for _, name := range slices.Sorted(maps.Keys(before)) {
-		if now, found := after[name]; !found {
-			differences = append(differences, difference{item: name, detail: "is missing in the run's folder"})
-		} else if now != before[name] {
-			differences = append(differences, difference{item: describeChange(name, before[name], now), detail: "has changed"})
+	if got != want { // the record's values follow from the result, which one line of allowed.txt may accept
+		for name := range before {
+			if _, found := after[name]; recordValuePattern.MatchString(name) && (found || listItemPattern.MatchString(name)) {
+				delete(before, name)
+			}
 		}
 	}
-	return differences, errors.Join(errBefore, errAfter)
+	return append(differences, compareFacts(before, after)...), errors.Join(errBefore, errAfter)
 }
+
+var (
+	recordValuePattern = regexp.MustCompile(`^\w+\.(csv|json):`)
+	listItemPattern    = regexp.MustCompile(`\.\d+(\.|$)`)
+)
 
 // describeChange returns the item of a changed value, so that allowed.txt can accept only that change.
 func describeChange(name, before, now string) string {
 	return strings.ReplaceAll(name+":"+before+"->"+now, " ", "_")
 }
 
-// describeRun returns what programs rely on in a run's folder: the settings with their values, the
-// tensors with their shapes, and the names of files, columns and fields.
+// describeRun returns what programs rely on in a run's folder: the settings, columns and fields with
+// their values, the tensors with their shapes, and the names of files.
 func describeRun(run string) (map[string]string, error) {
 	files := map[string][]byte{}
 	entries, err := os.ReadDir(run)
@@ -227,18 +231,13 @@ func describeRun(run string) (map[string]string, error) {
 	}
 	for name, content := range files {
 		facts[name] = ""
-		if header, _, _ := strings.Cut(string(content), "\n"); strings.HasSuffix(name, ".csv") {
-			for column := range strings.SplitSeq(header, ",") {
-				facts[name+":"+column] = ""
-			}
+		if strings.HasSuffix(name, ".csv") {
+			err = errors.Join(err, addCSVValues(facts, name, string(content)))
 		}
 	}
-	var summary map[string]any
-	if err := json.Unmarshal(files["summary.json"], &summary); err != nil {
+	if err := errors.Join(err, addJSONValues(facts, "summary.json", string(files["summary.json"]))); err != nil {
 		return nil, err
 	}
-	delete(summary, "warnings") // advice, which may come and go
-	addFields(facts, "summary.json:", summary)
 	if model := files["model.safetensors"]; len(model) > 8 {
 		var tensors map[string]map[string]any
 		if err := json.Unmarshal(model[8:][:min(uint64(len(model)-8), binary.LittleEndian.Uint64(model))], &tensors); err != nil {
@@ -249,13 +248,4 @@ func describeRun(run string) (map[string]string, error) {
 		}
 	}
 	return facts, nil
-}
-
-func addFields(facts map[string]string, prefix string, object map[string]any) {
-	for name, value := range object {
-		facts[prefix+name] = ""
-		if inner, ok := value.(map[string]any); ok {
-			addFields(facts, prefix+name+".", inner)
-		}
-	}
 }
