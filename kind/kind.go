@@ -78,10 +78,14 @@ func NewTable[T any](what string, kinds ...Kind[T]) Table[T] {
 }
 
 // Add registers a kind. Call it from an init function: tables must not change after start-up.
+// Another module's kind replaces one of weir's with the same name, which a later release may have added.
 func (t Table[T]) Add(k Kind[T]) {
 	v := reflect.ValueOf(k.Default)
 	if v.Kind() != reflect.Struct {
 		panic(fmt.Sprintf("%s %s: Default must be a struct, got %T", t.What, k.Name, k.Default))
+	}
+	if isOfOtherModule(v) {
+		t.Members = slices.DeleteFunc(t.Members, func(m Member) bool { return m.Name == k.Name && !isOfOtherModule(m.Default) })
 	}
 	if _, taken := t.Find(k.Name); taken || t.NameOf(k.Default) != "" {
 		panic(fmt.Sprintf("%s %s: the name or the type %T is already registered", t.What, k.Name, k.Default))
@@ -90,6 +94,11 @@ func (t Table[T]) Add(k Kind[T]) {
 		panic(fmt.Sprintf("%s %s: invalid defaults: %v", t.What, k.Name, err))
 	}
 	t.Members = append(t.Members, Member{k.Name, k.Doc, v, k.Brings, k.Uses})
+}
+
+func isOfOtherModule(kind reflect.Value) bool {
+	path := kind.Type().PkgPath()
+	return path != "" && !strings.HasPrefix(path, "weir/")
 }
 
 // Get returns the kind with the given name, with its defaults.
