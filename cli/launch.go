@@ -93,10 +93,16 @@ func (f imageFlags) newSpec(kind launch.Kind) (launch.Spec, error) {
 	return s, nil
 }
 
+// maxWorkerMemoryGiB is more than any machine has.
+const maxWorkerMemoryGiB = 1 << 20
+
 // nameLaunch checks the flags, and sets the name and the folder of the launch.
 func (f *launchFlags) nameLaunch(s *launch.Spec, defaultName string) (err error) {
 	if f.CPUs < 1 || f.GPUs < 0 || f.Memory < 0 {
 		return console.Usagef("--cpus must be at least 1, and --gpus and --memory must not be negative")
+	}
+	if f.Memory > maxWorkerMemoryGiB {
+		return console.Usagef("--memory %d: is in GiB, and must be at most %d", f.Memory, maxWorkerMemoryGiB)
 	}
 	s.Name, err = launch.ConvertName(cmp.Or(f.Name, defaultName))
 	f.Out = cmp.Or(f.Out, filepath.Join(launch.DefaultParent, s.Name))

@@ -67,10 +67,16 @@ type Spec struct {
 	SbatchOptions []string // further lines of the job script
 }
 
+// specFormat is the version of SpecFile. Release 0.5.0 wrote version 1 without a number.
+const specFormat = 1
+
+var errLaterFormat = errors.New("continue with the release of weir that wrote it, or a later one")
+
 // Launch is the content of a launch's folder.
 type Launch struct {
-	Dir string `json:"-"`
-	ID  string
+	Dir    string `json:"-"`
+	Format int
+	ID     string
 	Spec
 	Plan Plan
 	// MaxWorkers is the most workers that the run has had. Removed workers may still hold results.
@@ -174,10 +180,12 @@ func ConvertName(run string) (string, error) {
 // holds another launch, and changes nothing in one that holds the same.
 func Create(dir string, s Spec, p Plan, project Project) (*Launch, error) {
 	s.Project, s.Source = project.digest, project.source
-	l := &Launch{Dir: dir, Spec: s, Plan: p, MaxWorkers: len(p.Workers)}
+	l := &Launch{Dir: dir, Format: specFormat, Spec: s, Plan: p, MaxWorkers: len(p.Workers)}
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 { // a folder that cannot be read cannot be written either
 		old, err := Open(dir)
-		if err != nil {
+		if errors.Is(err, errLaterFormat) {
+			return nil, err
+		} else if err != nil {
 			return nil, console.Usagef("--out %s: is neither empty nor the folder of a launch", dir)
 		}
 		if s.Kind != KubernetesSite || old.Kind != s.Kind || old.Name != s.Name { // a site keeps its state when it changes
@@ -235,13 +243,16 @@ func (l *Launch) checkUnchanged(asked *Launch) error {
 
 // Open reads the folder of a launch.
 func Open(dir string) (*Launch, error) {
-	l := &Launch{Dir: dir}
+	l := &Launch{Dir: dir, Format: 1}
 	text, err := os.ReadFile(l.joinPath(SpecFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, console.Usagef("%s: is not a folder that weir launch has made, such as %s/NAME", dir, DefaultParent)
 	}
 	if err == nil {
 		err = json.Unmarshal(text, l)
+	}
+	if l.Format > specFormat { // the number comes first, so it is known even if other fields have changed
+		err = fmt.Errorf("has launch format %d, and this weir reads up to %d: %w", l.Format, specFormat, errLaterFormat)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", l.joinPath(SpecFile), err)
