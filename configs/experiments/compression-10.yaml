@@ -9,3 +9,7 @@ runs:
   - {name: ef21m, config: ../fashion-compress.yaml, set: ["compress={kind: topk, density: 0.01, values: int8, feedback: ef21m}"]}
   - {name: econtrol-auto, config: ../fashion-compress.yaml, set: ["compress={kind: topk, density: 0.01, values: int8, feedback: econtrol, memory: per-client}"]}
   - {name: econtrol, config: ../fashion-compress.yaml, set: ["compress={kind: topk, density: 0.01, values: int8, feedback: econtrol, memory: per-client, eta: 0.1}"]}
+pictures:
+  - file: compression.svg
+    title: Accuracy against bytes, ten clients, top-k 1% int8
+    against: bytes
