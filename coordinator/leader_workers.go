@@ -69,7 +69,7 @@ func (l *leader[T]) rejectWorker(h *protocol.Hello, reply string, s protocol.Syn
 	n := l.n
 	n.counters.countRejection("worker")
 	if own := build.Version(); h.Build != own && h.Build != "" {
-		s.Refused += fmt.Sprintf(" (the worker runs weir %s and the node %s; the older one may need an upgrade)", h.Build, own)
+		s.Refused += fmt.Sprintf(" (the worker runs %s and the node %s; the older one may need an upgrade)", h.Build, own)
 	}
 	n.log.Warn("worker refused", zap.String("worker", h.Worker), zap.String("process", h.Process), zap.String("why", s.Refused))
 	n.mu.Lock()
