@@ -40,9 +40,9 @@ func NewCodec[T vec.Float](cfg Config, dim int, seed uint64) (*Codec[T], error) 
 	c := &Codec[T]{dim: dim, seed: seed, feedbackTraits: impl.feedbackTraits, serverKeepsMeanOnly: cfg.Mean()}
 	var chosen fragmentCoder[T]
 	if vec.Size[T]() == 4 {
-		chosen, c.rule = any(code.coder32).(fragmentCoder[T]), any(impl.rule32).(feedbackRule[T])
+		chosen, c.rule = code.coder32.(fragmentCoder[T]), impl.rule32.(feedbackRule[T])
 	} else {
-		chosen, c.rule = any(code.coder64).(fragmentCoder[T]), any(impl.rule64).(feedbackRule[T])
+		chosen, c.rule = code.coder64.(fragmentCoder[T]), impl.rule64.(feedbackRule[T])
 	}
 	if k, ok := chosen.(fragmentSizeChecker); ok {
 		if err := k.checkFragmentSize(min(dim-cfg.Means, maxFragmentLen)); err != nil {
