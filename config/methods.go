@@ -11,6 +11,7 @@ import (
 
 	"weir/aggregate"
 	"weir/compress"
+	"weir/internal/semantics"
 	"weir/kind"
 	"weir/outer"
 	"weir/problem/learn"
@@ -94,7 +95,7 @@ var methodTitles = map[string]string{
 	"compress.feedback=ec": "error feedback", "compress.feedback=econtrol": "EControl", "compress.feedback=ef21": "EF21",
 	"compress.feedback=ef21m": "EF21 and momentum", "compress.feedback=none": "no error feedback",
 	"compress.feedback=forget": "no error feedback",
-	"staleness.kind=gap":       "gap penalty after CO2",
+	"staleness.kind=gap":       "CO2's gap penalty",
 	"outer.kind=sgd":           "outer SGD", "outer.kind=nesterov": "outer Nesterov momentum", "outer.kind=adam": "FedAdam",
 	"outer.kind=co2": "CO2's outer momentum", "outer.kind=heloco": "HeLoCo", "outer.kind=halpern": "Halpern iteration",
 	"selection.kind=program": "own selection function", "staleness.kind=table": "staleness discount from a table",
@@ -132,16 +133,24 @@ func (c Config) listMethods() (all []Method) {
 	add(true, "local", c.describeLocalTraining())
 	add(!c.Compress.Lossless(), "compress", c.describeCompressor("compress")+" with "+c.describeFeedback())
 	add(true, "compress.down", c.describeDownloads())
-	add(c.lookupText("staleness.kind") != "constant", "staleness", c.nameMethod("staleness.kind", "%s staleness discount"))
+	add(c.lookupText("staleness.kind") != "constant", "staleness", c.describeDiscount())
 	add(c.Outer.Optimiser != outer.Default && c.Uses("outer.kind"), "outer", c.nameMethod("outer.kind", "outer %s"))
 	add(c.lookupText("selection.kind") != "random", "selection", c.nameMethod("selection.kind", "selection by %s"))
 	add(c.Privacy.Enabled(), "privacy", "differential privacy for each "+c.lookupText("privacy.kind"))
 	return all
 }
 
+// describeDiscount names the staleness discount. The formula of gap is weir's own.
+func (c Config) describeDiscount() string {
+	if c.lookupText("staleness.kind") == "gap" && semantics.Has(c.Rules(), semantics.CorrectedMethodNames) {
+		return "gap penalty after CO2"
+	}
+	return c.nameMethod("staleness.kind", "%s staleness discount")
+}
+
 // describeFeedback names the error feedback. That of clients with their own blocks is always forget.
 func (c Config) describeFeedback() string {
-	if c.hasOwnedBlocks() {
+	if c.hasOwnedBlocks() && semantics.Has(c.Rules(), semantics.CorrectedMethodNames) {
 		return "EControl (eta 0)"
 	}
 	return c.nameMethod("compress.feedback", "feedback %s")

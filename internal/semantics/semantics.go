@@ -157,6 +157,9 @@ const (
 	OriginInValues Behaviour = Release060
 	// DescribedPartitions adds the partition and the clients' names to a problem's description.
 	DescribedPartitions Behaviour = Release060
+	// CorrectedMethodNames does not call the gap penalty CO2's own, and calls the feedback of owned blocks
+	// EControl. The names are in config.yaml, and so in the digest of a launch.
+	CorrectedMethodNames Behaviour = Release060
 	// AutoWindow provides aggregate.window: auto.
 	AutoWindow Behaviour = Release060
 )

@@ -12,10 +12,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"weir/cli/console"
+	"weir/cli/internal/builtin"
 	"weir/internal/atomicfile"
 	"weir/internal/json"
 )
@@ -189,6 +191,12 @@ func Create(dir string, s Spec, p Plan, project Project) (*Launch, error) {
 			return nil, console.Usagef("--out %s: is neither empty nor the folder of a launch", dir)
 		}
 		if s.Kind != KubernetesSite || old.Kind != s.Kind || old.Name != s.Name { // a site keeps its state when it changes
+			if slices.Contains(project.earlierDigests, old.Project) {
+				l.Project = old.Project
+			}
+			if moved := builtin.UnpackAgain(old.Source + "/."); moved != "" && moved == l.Source { // each build has its own folder
+				l.Source = old.Source
+			}
 			return old, old.checkUnchanged(l)
 		}
 		l.ID = old.ID

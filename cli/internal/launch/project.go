@@ -13,6 +13,7 @@ import (
 
 	"weir/cli/console"
 	"weir/config"
+	"weir/ledger"
 	"weir/problem/program"
 	"weir/service/agent"
 	"weir/service/bundle"
@@ -23,6 +24,8 @@ type Project struct {
 	archive []byte // a tar archive
 	digest  string
 	source  string // the folder that the files come from
+	// earlierDigests are the digests that earlier releases gave the same project: its config states their rules.
+	earlierDigests []string
 
 	invitation string // of a site; it is a secret, and so no part of the archive
 }
@@ -39,6 +42,16 @@ func newProject(source string, write func(io.Writer) error) (Project, error) {
 // PackRun packs a config with its files, as weir submit does. With isShared, the processes see this
 // machine's files, so those that git ignores become links.
 func PackRun(file string, cfg config.Config, isShared bool, isExcluded ExcludeFunc) (Project, error) {
+	project, err := packConfig(file, cfg, isShared, isExcluded)
+	for rules := ledger.RulesV6; err == nil && rules < cfg.Rules(); rules++ { // launches exist since 0.5.0
+		var earlier Project
+		earlier, err = packConfig(file, cfg.UnderRules(rules), isShared, isExcluded)
+		project.earlierDigests = append(project.earlierDigests, earlier.digest)
+	}
+	return project, err
+}
+
+func packConfig(file string, cfg config.Config, isShared bool, isExcluded ExcludeFunc) (Project, error) {
 	root, err := filepath.Abs(filepath.Dir(file))
 	if err != nil {
 		return Project{}, err
