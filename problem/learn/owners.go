@@ -33,11 +33,16 @@ func (p *Problem) announcePartition(c Config, set *dataset.Set, r *problem.Run) 
 			owners = fmt.Sprintf("%d largest of the %s", len(names), owners)
 		}
 		text += ": the clients are the " + owners
+		if n := countRowsWithoutOwner(set); n > 0 {
+			p.Warnings = append(p.Warnings, "left out "+words.Count(n, "row")+" whose client is empty, or a word for a missing "+
+				"value such as NA: if that is a site, give it another name")
+		}
 	case len(set.Owners) > 1:
 		text += ", which ignores the " + owners
 		if c.Owners != "" || !r.StatesPartition {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the partition %s ignores the %s: to make each a client, "+
-				"set problem.partition.kind=natural and clients.count=%d", partition.Rules.NameOf(c.Partition.Rule), owners, len(set.Owners)))
+				"set problem.partition.kind=natural and clients.count=%d",
+				partition.Rules.NameOf(c.Partition.Rule), owners, len(set.Owners)))
 		}
 	}
 	if c.Owners != "" && set.Column == "" {
@@ -49,6 +54,17 @@ func (p *Problem) announcePartition(c Config, set *dataset.Set, r *problem.Run) 
 	if semantics.Has(r.Rules.Number(), semantics.DescribedPartitions) {
 		p.Partition, p.ClientNames = text, names
 	}
+}
+
+func countRowsWithoutOwner(set *dataset.Set) int {
+	if !slices.ContainsFunc(set.Columns, func(c dataset.Column) bool { return c.Use == dataset.ClientUse }) {
+		return 0
+	}
+	rows := set.Train.Len()
+	for _, owner := range set.Owners {
+		rows -= len(owner.Samples)
+	}
+	return rows
 }
 
 // describe names the partition with its numbers, such as "dirichlet (alpha 0.5)".
