@@ -134,6 +134,13 @@ func (c *sweepCmd) writeResults(term console.Terminal, s sweep.Spec, runs []*rec
 	if err != nil {
 		return err
 	}
+	if grid, _ := sweep.ParseGrid(c.Over); len(grid) > 0 { //nolint:errcheck // the configs were made from this grid
+		for _, set := range grid[0] {
+			if key, _, _ := strings.Cut(set, "="); key != "seed" { // a pool has several seeds
+				comparison.AddVariedKey(key, runs)
+			}
+		}
+	}
 	comparison.ChooseColumns(s.Columns)
 	page := filepath.Join(dir, record.ReportFile)
 	if err := writeSweepReport(s, page, runs); err != nil {

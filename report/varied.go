@@ -6,6 +6,7 @@ import (
 
 	"weir/config"
 	"weir/kind"
+	"weir/record"
 )
 
 // listVariedSettings returns for each config its values of the keys that some config states, and in which
@@ -41,4 +42,17 @@ func (c Comparison) ListVariedKeys() (keys []string) {
 	}
 	slices.Sort(keys)
 	return slices.Compact(keys)
+}
+
+// AddVariedKey makes a key count as varied although all runs have one value, as in a grid of one
+// point. runs are the compared runs.
+func (c Comparison) AddVariedKey(key string, runs []*record.Loaded) {
+	if slices.Contains(c.ListVariedKeys(), key) {
+		return
+	}
+	for _, p := range c.Pools { // a pool shares its map with its runs
+		if value := runs[p.Runs[0]].Setting(key); value != "" && p.Varied != nil {
+			p.Varied[key] = value
+		}
+	}
 }
