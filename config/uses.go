@@ -101,7 +101,8 @@ func (c *validator) checkUnusedKeys() {
 	}
 	for _, u := range c.unusedKeys() {
 		// With owned blocks, econtrol resolves to forget if its keys have their defaults, which may be written.
-		isOfEControl := u.By == "compress.feedback" && c.origin.explicitSettings[u.By].rawValue == "econtrol" && slices.Contains(u.For, "econtrol")
+		isOfEControl := u.By == "compress.feedback" && c.origin.explicitSettings[u.By].rawValue == "econtrol" &&
+			slices.Contains(u.For, "econtrol")
 		if c.origin.explicitSettings.has(u.Key) && !isOfEControl {
 			c.addError(c.keyToReport(u.Key), "needs %s %s, not %s", u.By, kind.Or(u.For), c.selectedKinds()[u.By])
 		}

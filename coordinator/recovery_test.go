@@ -107,7 +107,9 @@ evaluate: {every: 100}
 func TestFixedDurationsResume_Long(t *testing.T) {
 	suite.Long(t)
 	hosted := map[string][]uint32{"worker-a": {0, 1, 2}, "worker-b": {3, 4, 5}}
-	for _, policy := range []string{"{kind: fedbuff, size: 2}", "{kind: fedavg}", "{kind: fedfix, window: 700ms}", "{kind: fedfix, window: auto}"} {
+	for _, policy := range []string{
+		"{kind: fedbuff, size: 2}", "{kind: fedavg}", "{kind: fedfix, window: 700ms}", "{kind: fedfix, window: auto}",
+	} {
 		cfg := loadConfig(t, exact, "aggregate="+policy, "stop.versions=24", "local={steps: 1}")
 		dir := filepath.Join(t.TempDir(), "sim")
 		rows, err := record.Create(dir, cfg.YAML())

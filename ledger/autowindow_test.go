@@ -51,7 +51,8 @@ func (r *timedRun) applyCommand(c Command) *Decision {
 	}
 	r.now = c.Time
 	for _, a := range d.Assign {
-		r.arrivals = append(r.arrivals, Command{Kind: Admit, Time: r.now + r.cycles[a.Client], Client: a.Client, Seq: a.Seq, Base: a.Base, Norm: 1})
+		arrival := r.now + r.cycles[a.Client]
+		r.arrivals = append(r.arrivals, Command{Kind: Admit, Time: arrival, Client: a.Client, Seq: a.Seq, Base: a.Base, Norm: 1})
 	}
 	slices.SortStableFunc(r.arrivals, func(a, b Command) int { return int(a.Time - b.Time) })
 	return d

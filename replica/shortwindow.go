@@ -2,12 +2,12 @@ package replica
 
 import (
 	"fmt"
-	"time"
 
 	"weir/aggregate"
 	"weir/config"
 	"weir/config/advice"
 	"weir/internal/semantics"
+	"weir/kind"
 	"weir/ledger"
 )
 
@@ -42,7 +42,7 @@ func (w *WindowCheck) addCommit(commit *ledger.Commit, outerRate float64, l *led
 		if w.HeavyUpdates++; w.Updates >= minJudgedUpdates && w.isMostlyHeavy() {
 			w.Warning = fmt.Sprintf("aggregate.window %s is too short for these rounds: by version %d most updates weigh over 1, "+
 				"so the model overshoots (client %d takes %s, and weighs %.3g)%s", policy.Window, commit.Version,
-				u.Client, time.Duration(roundTo3Digits(float64(cycle))), weight, advice.After("; ", advice.FollowRounds(*c)))
+				u.Client, kind.Duration(roundTo3Digits(float64(cycle))), weight, advice.After("; ", advice.FollowRounds(*c)))
 			break
 		}
 	}

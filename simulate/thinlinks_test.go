@@ -12,7 +12,8 @@ func TestThinLinksTrainsAlikeWithRoundsOfAnyLength(t *testing.T) {
 	t.Parallel()
 	var accuracies []float64
 	for _, round := range []string{"200ms", "2s", "10s", "100s"} {
-		r, err := Run(t.Context(), load(t, "../../configs/thin-links.yaml", "clients.speed.median="+round, "evaluate.every=1000"), Options{})
+		cfg := load(t, "../../configs/thin-links.yaml", "clients.speed.median="+round, "evaluate.every=1000")
+		r, err := Run(t.Context(), cfg, Options{})
 		if err != nil || r.Summary.Warnings != nil {
 			t.Fatal(round, err, r.Summary.Warnings)
 		}

@@ -36,7 +36,8 @@ func PublishAll(c config.Config) string {
 	}
 	const effect = "publishes every step" + PricePrefix + "larger downloads"
 	// A density that was given with --set rules out a kind without one.
-	return cmp.Or(suggestOverridesIfValid(c, effect, "compress.down", sets...), suggestOverrideIfValid(c, "compress.down.density=1", effect))
+	return cmp.Or(suggestOverridesIfValid(c, effect, "compress.down", sets...),
+		suggestOverrideIfValid(c, "compress.down.density=1", effect))
 }
 
 // StopRounding suggests exact versions, for steps that are smaller than their format's precision.

@@ -48,7 +48,8 @@ func TestOnlyAnUnusualGapWeakensTheCorrection(t *testing.T) {
 		for lastGap, discount := range map[float64]float64{2: 1, 10: 0.75, 0: 1} {
 			step, fresh := commitGaps(pace, [2]float64{2, 2}, [2]float64{2, lastGap})
 			if step != wantStep || math.Abs(fresh-discount*fullWeight) > 1e-12 {
-				t.Errorf("step %v, gap %g: step %g and correction %g, want %g and %g", pace, lastGap, step, fresh, wantStep, discount*fullWeight)
+				t.Errorf("step %v, gap %g: step %g and correction %g, want %g and %g",
+					pace, lastGap, step, fresh, wantStep, discount*fullWeight)
 			}
 		}
 	}
