@@ -1,4 +1,4 @@
-"""Runs examples/thin-links on a cluster with shaped links, and kills its leader halfway.
+"""Runs examples/thin-links on a cluster with shaped links, and kills its leader in mid-run.
 
     python scripts/labnet/thinlinks.py FOLDER [ARM ...] [--set KEY=VALUE]...
 
