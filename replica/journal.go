@@ -285,11 +285,7 @@ func (j *Journal) recordVersion(c *ledger.Commit, m ledger.Motion, wallSeconds f
 			}
 		}
 		forgotten := forgottenClientsWarning(j.Exhausted.keepAbsent(c.Forgotten), c.Version, j.Warnings)
-		imbalance := ""
-		if !j.WindowCheck.isMostlyHeavy() { // otherwise the sum of the weights is only a symptom
-			imbalance = j.Balance.addCommit(c)
-		}
-		for _, warning := range []string{imbalance, j.Steps.addStep(m, &row), forgotten} {
+		for _, warning := range []string{j.Balance.addCommit(c), j.Steps.addStep(m, &row), forgotten} {
 			if warning != "" {
 				j.Warnings = append(j.Warnings, warning)
 			}

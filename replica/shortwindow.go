@@ -39,7 +39,7 @@ func (w *WindowCheck) addCommit(commit *ledger.Commit, outerRate float64, l *led
 		if !(weight*min(1, outerRate) > 1) || cycle <= policy.Period() {
 			continue
 		}
-		if w.HeavyUpdates++; w.Updates >= minJudgedUpdates && w.isMostlyHeavy() {
+		if w.HeavyUpdates++; w.Updates >= minJudgedUpdates && 2*w.HeavyUpdates > w.Updates {
 			w.Warning = fmt.Sprintf("aggregate.window %s is too short for these rounds: by version %d most updates weigh over 1, "+
 				"so the model overshoots (client %d takes %s, and weighs %.3g)%s", policy.Window, commit.Version,
 				u.Client, kind.Duration(roundTo3Digits(float64(cycle))), weight, advice.After("; ", advice.FollowRounds(*c)))
@@ -48,5 +48,3 @@ func (w *WindowCheck) addCommit(commit *ledger.Commit, outerRate float64, l *led
 	}
 	return w.Warning
 }
-
-func (w *WindowCheck) isMostlyHeavy() bool { return 2*w.HeavyUpdates > w.Updates }
