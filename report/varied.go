@@ -50,9 +50,15 @@ func (c Comparison) AddVariedKey(key string, runs []*record.Loaded) {
 	if slices.Contains(c.ListVariedKeys(), key) {
 		return
 	}
-	for _, p := range c.Pools { // a pool shares its map with its runs
-		if value := runs[p.Runs[0]].Setting(key); value != "" && p.Varied != nil {
-			p.Varied[key] = value
+	for i, p := range c.Pools {
+		varied := map[string]string{key: runs[p.Runs[0]].Setting(key)}
+		if varied[key] == "" {
+			continue
+		}
+		maps.Copy(varied, p.Varied)
+		c.Pools[i].Varied = varied
+		for _, run := range p.Runs {
+			c.Runs[run].Varied = varied
 		}
 	}
 }
