@@ -11,8 +11,8 @@ from pathlib import Path
 from statistics import mean
 from typing import Any, Literal
 
+import small_models
 import torch
-import trainers
 
 import weir
 from weir.running import binary
@@ -49,16 +49,16 @@ def describe_mlp(dataset: str, alpha: float) -> Config:
 
 
 PROBLEMS = {
-    "transformer": Problem(trainers.Transformer, "loss", 8, 8, 5, 0.5, 180, 6, 8, 0.005),
-    "characters": Problem(trainers.CharacterMLP, "loss", 8, 8, 2, 0.5, 100, 10, 32, 0.008),
-    "cnn": Problem(trainers.CNN, "accuracy", 20, 10, 5, 1, 180, 5, 16, 0.04),
+    "transformer": Problem(small_models.Transformer, "loss", 8, 8, 5, 0.5, 180, 6, 8, 0.005),
+    "characters": Problem(small_models.CharacterMLP, "loss", 8, 8, 2, 0.5, 100, 10, 32, 0.008),
+    "cnn": Problem(small_models.CNN, "accuracy", 20, 10, 5, 1, 180, 5, 16, 0.04),
     "stale": Problem(
         describe_mlp("fashion-mnist", 0.1), "seconds", 100, 50, 0.2, 1.5, 30, 10, 32, 0.07
     ),
     "fresh": Problem(
         describe_mlp("fashion-mnist", 0.1), "seconds", 100, 20, 0.2, 1, 30, 10, 32, 0.07
     ),
-    "digits": Problem(trainers.DigitMLP, "accuracy", 16, 8, 10, 0.8, 500, 8, 32, 0.012),
+    "digits": Problem(small_models.DigitMLP, "accuracy", 16, 8, 10, 0.8, 500, 8, 32, 0.012),
     "census": Problem(describe_mlp("a9a", 0.5), "loss", 5, 5, 60, 0.7, 3000, 20, 32, 0.025),
 }
 
