@@ -9,9 +9,16 @@ import (
 // FedAvg is the synchronous policy. A round closes when all its clients have responded or left,
 // when the grace period after a quorum ends, or at the deadline: docs/aggregation.md#fedavg.
 type FedAvg struct {
-	Deadline kind.Duration `yaml:"deadline" doc:"round timeout: how long a round waits for stragglers; 0 is no limit"`
-	Quorum   float64       `yaml:"quorum" range:"[0,1]" doc:"quorum: fraction of a round's clients that must respond before the round can close; 0 is all"`
-	Grace    kind.Duration `yaml:"grace" doc:"grace period: how long a round waits for the remaining clients after reaching its quorum"`
+	Deadline   kind.Duration `yaml:"deadline" doc:"round timeout: how long a round waits for stragglers; 0 is no limit"`
+	Quorum     float64       `yaml:"quorum" range:"[0,1]" doc:"quorum: fraction of a round's clients that must respond before the round can close; 0 is all"`
+	Grace      kind.Duration `yaml:"grace" doc:"grace period: how long a round waits for the remaining clients after reaching its quorum"`
+	WaitForAll bool          `yaml:"wait_for_all" before:"false" doc:"full participation: a round also waits for clients whose workers are away, until they return or are retired; a failed round interrupts the run"`
+}
+
+// WaitsForAll reports whether a policy makes no version without an absent or failing client.
+func WaitsForAll(p Policy) bool {
+	f, isFedAvg := p.(FedAvg)
+	return isFedAvg && f.WaitForAll
 }
 
 var fedAvgKind = kind.Kind[Policy]{

@@ -30,7 +30,7 @@ type coordinatorCmd struct {
 	Dir string `placeholder:"DIR" help:"Folder for the node's log, snapshots and record; each run needs its own (default: nodes/RUN/NAME)."`
 	dataFlag
 	Stay   bool   `help:"Keep serving the run's pages after it finishes, until Ctrl-C or SIGTERM. Useful where finished processes are restarted, as on Kubernetes."`
-	Resume bool   `help:"Apply this config's stop conditions to the run in --dir, and resume it if it has finished. Pass it to all nodes together."`
+	Resume bool   `help:"Apply this config's stop conditions to the run in --dir, and resume it if it has finished or failed. Pass it to all nodes together."`
 	Record string `placeholder:"frames" enum:",frames" default:"" help:"Record the whole log, for weir replay. The only value is frames."`
 }
 

@@ -245,7 +245,7 @@ func printStatus(out io.Writer, s web.Status, filter web.ClientQuery) error {
 // formatStatusHeadline describes the state of the run in one line.
 func formatStatusHeadline(s web.Status) string {
 	switch {
-	case s.Stopped != "":
+	case s.Stopped != "" && s.Stall == "":
 		return fmt.Sprintf("over (%s) after version %d, %s", s.Stopped, s.Version, console.FormatSeconds(s.Time))
 	case s.Leader != "" && s.Waiting == 0:
 		return fmt.Sprintf("%.0f%%  %s", 100*s.Done, display.FormatClusterProgress(s))
@@ -349,7 +349,8 @@ func clientRows(s web.Status) [][]string {
 			loss = console.FormatNumber(c.LastLoss)
 		}
 		rows = append(rows, []string{
-			fmt.Sprint(c.ID), c.State, worker, fmt.Sprint(c.Staleness), fmt.Sprint(c.Updates), loss, fmt.Sprintf("%.1f%%", 100*c.Blocked),
+			fmt.Sprint(c.ID), c.DescribeState(), worker, fmt.Sprint(c.Staleness), fmt.Sprint(c.Updates), loss,
+			fmt.Sprintf("%.1f%%", 100*c.Blocked),
 		})
 	}
 	if at := slices.Index(rows[0], "LOSS"); !s.HasLoss() {

@@ -20,8 +20,10 @@ import (
 	"weir/internal/agreement"
 	"weir/internal/atomicfile"
 	"weir/internal/dirlock"
+	"weir/internal/semantics"
 	"weir/problem/learn/dataset"
 	"weir/record"
+	"weir/replica"
 )
 
 type upCmd struct {
@@ -67,6 +69,7 @@ type clusterRun struct {
 	folderLock      *dirlock.Folder // this process's lock on dir
 	cluster         *local.Cluster
 	alreadyFinished bool // the run finished earlier, but its record may not be collected yet
+	hasFailed       bool // it finished with the error of a program
 }
 
 // Run starts a local cluster and waits for its run to finish.
@@ -133,6 +136,9 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	}
 	if summary := loaded.Summary; checkRunResult(summary) != nil {
 		fmt.Fprintf(term.Err, "weir: %s%sits record is in %s\n", summary.Error, errorHintSeparator(summary.Error), r.dir)
+		if summary.StoppedBy == "error" && semantics.Has(r.cfg.Rules(), semantics.ResumedFailures) {
+			fmt.Fprintf(term.Err, "  correct the program, and go on with: weir up --resume %s%s\n", display.ShellQuote(r.dir), c.formatDataFlag())
+		}
 		return errAlreadyReported
 	}
 	return flower.RunPostTraining(ctx, term, j.FlowerServer, j.Config, j.Dir)
@@ -140,7 +146,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 
 // newObserver returns the callbacks that show the cluster's notices and progress.
 func (r *clusterRun) newObserver(p *display.Progress) local.Observer {
-	announced, data, hasShownGuesses := r.Quiet, "", false
+	announced, data, hasShownGuesses, shownWait := r.Quiet, "", false, ""
 	return local.Observer{Notice: p.PrintNotice, Status: func(liveURL string, s web.Status) {
 		if !announced {
 			announced = true
@@ -153,6 +159,10 @@ func (r *clusterRun) newObserver(p *display.Progress) local.Observer {
 		if !hasShownGuesses && s.Choices != nil {
 			hasShownGuesses = true
 			p.PrintChoices(s.Choices)
+		}
+		if w := s.Wait; w != nil && len(w.Clients) > 0 && s.Stall != "" && w.Code != replica.WaitForRestart && w.Reason != shownWait && !r.Quiet {
+			shownWait = w.Reason // without the remedy: weir up restarts its workers itself
+			p.PrintNotice(display.ReplaceUnprintable(shownWait))
 		}
 		p.Update(s.Done, func() string { return display.FormatClusterProgress(s) })
 	}}
@@ -199,7 +209,7 @@ func (c *upCmd) openRun() (*clusterRun, error) {
 		Dir: r.dir, Config: r.cfg, DataDir: c.Data, LogLevel: c.LogLevel,
 		Record: c.Record != "", Resume: c.Resume != "", Keep: c.Keep, Finished: r.alreadyFinished,
 	})
-	if err == nil && c.Resume != "" && len(c.Set) > 0 {
+	if err == nil && c.Resume != "" && (len(c.Set) > 0 || r.hasFailed) {
 		err = r.applyStopOverrides()
 	}
 	if err != nil {
@@ -263,11 +273,13 @@ func (r *clusterRun) reopen() (err error) {
 		return err
 	}
 	by, err := record.StoppedBy(r.dir)
-	r.alreadyFinished = by != ""
 	s, _, _ := record.ReadSummary(r.dir) // StoppedBy has already returned any error
+	r.hasFailed = s.StoppedBy == "error"
+	r.alreadyFinished = by != "" || r.hasFailed
+	stored, _ := config.ReadFile(filepath.Join(r.dir, record.ConfigFile)) // openRun has read it
 	switch {
 	case err != nil:
-	case s.StoppedBy == "error":
+	case r.hasFailed && (len(record.NodeFolders(r.dir)) == 0 || !semantics.Has(config.RulesOf(stored), semantics.ResumedFailures)):
 		err = console.Usagef("--resume %s: the run has failed: fix the error shown in its summary.json, and start a new run from %s", r.dir,
 			filepath.Join(r.dir, record.ConfigFile))
 	case local.IsRecorded(r.dir):
@@ -288,7 +300,7 @@ func (r *clusterRun) reopen() (err error) {
 // applyStopOverrides gives a resumed run the stop conditions of --set. It rejects a finished run
 // that cannot continue.
 func (r *clusterRun) applyStopOverrides() error {
-	if r.alreadyFinished {
+	if r.alreadyFinished && !r.hasFailed {
 		if _, err := os.Stat(filepath.Join(r.dir, record.ReportFile)); err != nil {
 			return console.Usagef("--resume %s: the run's record is not collected yet: run weir up --resume %s without --set first",
 				r.dir, display.ShellQuote(r.dir))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"weir/aggregate"
 	"weir/fleet"
 )
 
@@ -43,4 +44,17 @@ func (c *validator) checkJoining() {
 	c.require(slices.IsSorted(k.Arrivals), "clients.arrivals", "must be in ascending order")
 	c.require(k.Concurrency == 0 || !c.mustAllTrain(), "clients.concurrency",
 		"must be 0 (all clients) with %s: this run keeps every client training", key)
+}
+
+// checkWaitForAll refuses the settings that would close a round without some of its clients.
+func (c *validator) checkWaitForAll() {
+	const key, conflict = "aggregate.wait_for_all", "must be 0 with aggregate.wait_for_all, which waits for every client of a round"
+	f, _ := c.Aggregate.Policy.(aggregate.FedAvg)
+	if !f.WaitForAll {
+		return
+	}
+	c.require(f.Deadline == 0, "aggregate.deadline", conflict)
+	c.require(f.Quorum == 0 || f.Quorum == 1, "aggregate.quorum", conflict)
+	c.require(c.Clients.Dropout == 0, "clients.dropout", conflict)
+	c.requireForSecure(!c.Aggregate.Secure, key, "must be unset", "a group already waits for all its sites")
 }

@@ -68,6 +68,7 @@ func (c Config) Validate() error {
 		v.checkOwnData()
 		v.checkEvaluator()
 		v.checkJoining()
+		v.checkWaitForAll()
 		v.checkClients()
 		v.checkLocal()
 		v.checkCompression()

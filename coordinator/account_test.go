@@ -21,7 +21,7 @@ import (
 	"weir/worker"
 )
 
-// updateAudit are kept of all local work: what every client did that reached its file.
+// updateAudit sums each client's local work that has reached its state file.
 type updateAudit struct {
 	l     *lab
 	codec *compress.Codec[float64]
@@ -29,10 +29,10 @@ type updateAudit struct {
 
 	mu    sync.Mutex
 	done  [][]float64            // by client
-	under map[uint32]undertaking // by client: its newest work, which may not have reached the file
+	under map[uint32]pendingWork // by client: its newest work, which may not have reached the file
 }
 
-type undertaking struct {
+type pendingWork struct {
 	seed  uint64
 	delta []float64
 }
@@ -43,7 +43,7 @@ func newUpdateAudit(l *lab) *updateAudit {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	b := &updateAudit{l: l, p: opened.(problem.Problem[float64]), under: map[uint32]undertaking{}}
+	b := &updateAudit{l: l, p: opened.(problem.Problem[float64]), under: map[uint32]pendingWork{}}
 	if b.codec, err = compress.NewCodec[float64](l.cfg.Compress, b.p.Describe().Dim, l.cfg.Seed); err != nil {
 		l.t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func (c counted) Work(ctx context.Context, r problem.Round, x, delta []float64) 
 	if last, ok := c.b.under[client]; ok { // a client begins nothing before its last work is in its file
 		vec.Add(c.b.done[client], last.delta)
 	}
-	c.b.under[client] = undertaking{r.Seed, append([]float64(nil), delta...)}
+	c.b.under[client] = pendingWork{r.Seed, append([]float64(nil), delta...)}
 	return report, err
 }
 
@@ -108,8 +108,8 @@ func (b *updateAudit) holds(k *client.Client[float64], id uint32, seed uint64) b
 	return false
 }
 
-// told is one update that the log decided on.
-type told struct {
+// decidedUpdate is one update that the log decided on.
+type decidedUpdate struct {
 	client  uint32
 	seq     uint64
 	verdict ledger.Verdict
@@ -118,15 +118,15 @@ type told struct {
 	update  []byte
 }
 
-// replayed is what the recorded log of all nodes comes to.
-func (b *updateAudit) replayed() (*replica.State[float64], []told) {
+// replayed returns the state and the decisions that follow from the recorded logs.
+func (b *updateAudit) replayed() (*replica.State[float64], []decidedUpdate) {
 	l := b.l
 	l.t.Helper()
 	s, err := replica.New[float64](l.cfg, nil)
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	var all []told
+	var all []decidedUpdate
 	var frames []byte
 	last := int64(0)
 	err = replay.Read(l.logs(), func(index uint64, entry []byte) error {
@@ -169,7 +169,7 @@ func (b *updateAudit) replayed() (*replica.State[float64], []told) {
 		return s.ApplyLogged(replica.Logged{Bytes: entry}, func(e *replica.Effect) error {
 			if e.Kind == replica.AdmissionEntry && e.Decision != nil {
 				d := e.Decision
-				all = append(all, told{client: e.Command.Client, seq: e.Command.Seq, verdict: d.Verdict, reason: d.Reason, update: update})
+				all = append(all, decidedUpdate{client: e.Command.Client, seq: e.Command.Seq, verdict: d.Verdict, reason: d.Reason, update: update})
 			}
 			if e.Decision == nil || e.Decision.Commit == nil {
 				return nil
@@ -202,9 +202,9 @@ func (l *lab) logs() (folders []string) {
 	return folders
 }
 
-// balance checks the conservation law for every client: what was decoded, its error memory and its
+// checkConservation checks the conservation law for every client: what was decoded, its error memory and its
 // outbox add up to all its work; and that nothing was decoded twice.
-func (b *updateAudit) balance(all []told, hosted map[string][]uint32) {
+func (b *updateAudit) checkConservation(all []decidedUpdate, hosted map[string][]uint32) {
 	b.l.t.Helper()
 	for name, clients := range hosted {
 		for _, client := range clients {
@@ -213,7 +213,7 @@ func (b *updateAudit) balance(all []told, hosted map[string][]uint32) {
 	}
 }
 
-func (b *updateAudit) account(all []told, client uint32, cfg worker.Config) {
+func (b *updateAudit) account(all []decidedUpdate, client uint32, cfg worker.Config) {
 	t, codec := b.l.t, b.codec
 	found := make([]float64, codec.Dim())
 	mirror := codec.NewMirror()
@@ -258,7 +258,7 @@ func (b *updateAudit) account(all []told, client uint32, cfg worker.Config) {
 	if owed := k.Memory.Owed(); owed != nil {
 		vec.Add(found, owed)
 	}
-	if slices.ContainsFunc(all, func(a told) bool { return a.client == client && a.reason == ledger.TooLarge }) {
+	if slices.ContainsFunc(all, func(a decidedUpdate) bool { return a.client == client && a.reason == ledger.TooLarge }) {
 		return // it has forgotten what it owed
 	}
 	if b.l.cfg.Staleness.Cutoff > 0 { // rounds that were cancelled are in the books, and nowhere else
@@ -273,27 +273,16 @@ func (b *updateAudit) account(all []told, client uint32, cfg worker.Config) {
 	}
 }
 
-// alike checks that all nodes end with the same record and the same model, which is that of s.
-func (b *updateAudit) alike(s *replica.State[float64]) record.Summary {
+// checkRecordsEqual checks that all nodes end with the same record and the same model, which is that of s.
+func (b *updateAudit) checkRecordsEqual(s *replica.State[float64]) record.Summary {
 	l := b.l
 	l.t.Helper()
 	want := l.summary(l.ids[0])
 	if digest := s.Model.Digest(); digest != want.ModelDigest {
 		l.t.Errorf("the log leads to %.12s, %s ends with %.12s", digest, l.ids[0], want.ModelDigest)
 	}
-	for _, file := range []string{"versions.csv", "updates.csv"} {
-		first := l.file(l.ids[0], file)
-		for _, id := range l.ids[1:] {
-			if l.file(id, file) != first {
-				l.t.Errorf("%s of %s is not that of %s", file, id, l.ids[0])
-			}
-		}
-	}
-	for _, id := range l.ids[1:] {
-		if got := l.summary(id); got.ModelDigest != want.ModelDigest || got.Updates != want.Updates {
-			l.t.Errorf("%s ends with %.12s %+v, %s with %.12s %+v", id, got.ModelDigest, got.Updates, l.ids[0], want.ModelDigest,
-				want.Updates)
-		}
+	if err := l.compareFolders(l.ids); err != nil {
+		l.t.Error(err)
 	}
 	return want
 }

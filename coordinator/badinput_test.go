@@ -141,8 +141,8 @@ func TestBadInputIsRefusedByName(t *testing.T) {
 
 		l.end()
 		s, all := b.replayed()
-		b.balance(all, hosted)
-		if sum := b.alike(s); sum.Updates.Refused == 0 || sum.Updates.Committed < 20 {
+		b.checkConservation(all, hosted)
+		if sum := b.checkRecordsEqual(s); sum.Updates.Refused == 0 || sum.Updates.Committed < 20 {
 			t.Errorf("%+v", sum.Updates)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/aggregate"
 	"weir/compress"
 	"weir/config"
 	"weir/coordinator/quorum"
@@ -43,7 +44,7 @@ type Config struct {
 	// still equals its simulation. Set it if a supervisor restarts the workers.
 	AwaitsWorkers bool
 	// Resume allows the config's stop conditions to differ from those of the run in Dir. The run
-	// adopts the new conditions, and resumes if it had finished.
+	// adopts the new conditions, and resumes if it had finished or failed.
 	Resume bool
 	Conn   transport.Conn // connection to the workers; the caller closes it after Run
 	// Bar bans a worker from connecting for the duration d. It is nil if the node does not control
@@ -69,6 +70,8 @@ type Config struct {
 	machine            *capacity.Machine           // fakes the machine's capacity; nil measures it
 	alwaysSpill        bool                        // makes the node spill however small the model is
 	counters           *counters                   // lets a test read the node's counters; nil allocates new counters
+	receiveStatus      func(web.Node)              // lets a test read the status without HTTP; may be nil
+	combiner           any                         // a problem.Combiner that takes the place of the aggregation program; may be nil
 }
 
 // validate fills in defaults and returns all configuration errors.
@@ -159,5 +162,8 @@ func (c *Config) memberURL(m quorum.Member) string {
 // hasFixedDurations reports whether clients.durations fixes the duration of each round.
 func (c *Config) hasFixedDurations() bool { return len(c.Run.Clients.Durations) > 0 }
 
-// keepsAbsentClients reports whether the run waits for a worker whose lease has expired.
-func (c *Config) keepsAbsentClients() bool { return c.AwaitsWorkers && c.hasFixedDurations() }
+// waitsForRounds reports whether the run's result depends on every round that it has assigned.
+func (c *Config) waitsForRounds() bool {
+	f, _ := c.Run.Aggregate.Policy.(aggregate.FedAvg)
+	return c.hasFixedDurations() || aggregate.Rounds(c.Run.Aggregate.Policy) && f.Deadline == 0 && (f.Quorum == 0 || f.Quorum == 1)
+}

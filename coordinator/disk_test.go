@@ -61,8 +61,8 @@ func TestFullDiskEndsOneNode(t *testing.T) {
 		}
 		l.end()
 		s, all := b.replayed()
-		b.balance(all, hosted)
-		b.alike(s)
+		b.checkConservation(all, hosted)
+		b.checkRecordsEqual(s)
 	})
 }
 

@@ -74,11 +74,11 @@ func survives(t *testing.T, cfg config.Config, seed uint64) {
 	b := newUpdateAudit(l)
 	c := &chaos{l: l, random: rand.New(rand.NewPCG(seed, 0)), hosted: hosted, crashes: map[string]int{}}
 	l.begin(hosted)
-	c.rage(45 * time.Second)
+	c.injectFaultsFor(45 * time.Second)
 	l.end()
 	s, all := b.replayed()
-	b.balance(all, hosted)
-	sum := b.alike(s)
+	b.checkConservation(all, hosted)
+	sum := b.checkRecordsEqual(s)
 	t.Logf("%v: %d versions, %+v", c.crashes, sum.Versions, sum.Updates)
 	if sum.Updates.Committed < 50 {
 		t.Errorf("hardly anything was done: %+v", sum.Updates)

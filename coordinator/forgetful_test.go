@@ -27,9 +27,8 @@ func (l *lab) leader() string {
 	return ""
 }
 
-// putBack has a node's folder be what it was when it was copied; an empty copy is a folder that is
-// lost.
-func (l *lab) putBack(id, copied string) {
+// restoreFolder replaces a process's folder with an earlier copy. Without a copy, the folder is lost.
+func (l *lab) restoreFolder(id, copied string) {
 	l.t.Helper()
 	dir := filepath.Join(l.dir, id)
 	if err := os.RemoveAll(dir); err != nil {
@@ -78,8 +77,8 @@ func TestForgetfulNodes_Long(t *testing.T) {
 					l.forget(rand.New(rand.NewPCG(uint64(seed), 2)), c.putBack, c.when)
 					l.end()
 					s, all := b.replayed()
-					b.balance(all, hosted)
-					b.alike(s)
+					b.checkConservation(all, hosted)
+					b.checkRecordsEqual(s)
 				})
 			})
 		}
@@ -114,7 +113,7 @@ func (l *lab) forget(random *rand.Rand, copied bool, when string) {
 		l.kill(leader)
 	}
 	l.kill(forgetful)
-	l.putBack(forgetful, backup)
+	l.restoreFolder(forgetful, backup)
 	if when == "with all others" {
 		for _, i := range random.Perm(3) {
 			while(100 * time.Millisecond)

@@ -43,6 +43,8 @@ type wards struct {
 
 	Rounds     int `yaml:"script_rounds" doc:"rounds of the script of client 0; 0 for no end"`
 	MoreRounds int `yaml:"more_rounds" doc:"further rounds of each next client"`
+
+	Typo *typo // may be nil
 }
 
 const (
@@ -96,6 +98,9 @@ func (p openWards) Work(ctx context.Context, r problem.Round, x, delta []float32
 		return problem.Report{}, ctx.Err()
 	case <-time.After(time.Duration(100+70*r.Client) * time.Millisecond):
 	}
+	if err := p.Typo.check("train", r.Version); err != nil {
+		return problem.Report{}, err
+	}
 	for i := range p.Dim - 1 {
 		delta[i] = float32((float64(x[i]) - wardTarget(r.Client, i)) / 2)
 		if p.Canary && r.Client < 2 && i < p.Dim-2 {
@@ -125,7 +130,7 @@ func (p openWards) EvaluateClient(ctx context.Context, _ int, x []float32) (prob
 }
 
 func (p openWards) Evaluate(_ context.Context, x []float32, _ problem.Each) (problem.Metrics, error) {
-	return problem.Metrics{{Name: "variance", Value: float64(x[p.Dim-2])}}, nil
+	return problem.Metrics{{Name: "variance", Value: float64(x[p.Dim-2])}}, p.Typo.check("evaluate", 0)
 }
 
 const (
@@ -517,9 +522,9 @@ func (l *groupLab) checkKeysAreUsedOnce() (repeated int) {
 	return repeated
 }
 
-// strike kills a node or a site, and starts it again: at once, after its lease, or from an older
+// injectFault kills a node or a site, and starts it again: at once, after its lease, or from an older
 // copy of its folder.
-func (l *groupLab) strike(random *rand.Rand) {
+func (l *groupLab) injectFault(random *rand.Rand) {
 	if random.IntN(4) == 0 {
 		id := l.leader()
 		l.kill(id)
@@ -563,7 +568,7 @@ func TestGroupsUnderFaults(t *testing.T) {
 			const faults = 25
 			for range faults {
 				time.Sleep(time.Duration(500+random.IntN(2500)) * time.Millisecond)
-				l.strike(random)
+				l.injectFault(random)
 			}
 			time.Sleep(protocol.Lease)
 			var before []int

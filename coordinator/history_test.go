@@ -182,9 +182,9 @@ func (h *history) close(committed map[round]uint64) {
 	}
 }
 
-// right says what a ledger may answer: an update is in one version, the newest or the next, a read
+// newLedgerModel says what a ledger may answer: an update is in one version, the newest or the next, a read
 // is of a version that was made, and as new as was asked for.
-func right() porcupine.Model {
+func newLedgerModel() porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return newestSeen{} },
 		Step: func(state, input, output any) (bool, any) {
@@ -224,14 +224,14 @@ func TestHistoryIsLinearizable_Long(t *testing.T) {
 				h = watch(l, b.codec)
 				c := &chaos{l: l, random: rand.New(rand.NewPCG(uint64(seed), 1)), hosted: hosted, crashes: map[string]int{}}
 				l.begin(hosted)
-				c.rage(30 * time.Second)
+				c.injectFaultsFor(30 * time.Second)
 				l.end()
 				s, all := b.replayed()
-				b.balance(all, hosted)
-				b.alike(s)
+				b.checkConservation(all, hosted)
+				b.checkRecordsEqual(s)
 				h.close(h.compare(t, all))
 			})
-			result := porcupine.CheckOperationsTimeout(right(), h.ops, 30*time.Second)
+			result := porcupine.CheckOperationsTimeout(newLedgerModel(), h.ops, 30*time.Second)
 			if result != porcupine.Ok {
 				t.Errorf("%d operations: %v", len(h.ops), result)
 			}
@@ -241,7 +241,7 @@ func TestHistoryIsLinearizable_Long(t *testing.T) {
 
 // compare checks that everybody was told the truth, and returns which version each committed update
 // is in.
-func (h *history) compare(t *testing.T, all []told) map[round]uint64 {
+func (h *history) compare(t *testing.T, all []decidedUpdate) map[round]uint64 {
 	t.Helper()
 	committed := map[round]uint64{}
 	for _, a := range all {

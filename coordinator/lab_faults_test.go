@@ -10,8 +10,7 @@ import (
 	"weir/transport/transporttest"
 )
 
-// link joins the ends of the network that are on the same side, and parts the others: raft's
-// connections and the workers' alike.
+// link connects the processes on each side of a partition, and disconnects all others, for raft and for NATS.
 func (l *lab) link() {
 	for a, t := range l.rafts {
 		for b, o := range l.rafts {
@@ -47,7 +46,7 @@ func (l *lab) partition(ends ...string) {
 	l.link()
 }
 
-// heal joins everybody.
+// heal ends all partitions.
 func (l *lab) heal() {
 	clear(l.side)
 	l.link()
@@ -55,8 +54,7 @@ func (l *lab) heal() {
 
 var errKilled = errors.New("killed")
 
-// kill ends a node or a worker that nobody hears any more before it ends: it can hand nothing over
-// and say no goodbye. What it had on disk stays.
+// kill disconnects a node or a worker and then ends it, so that it announces nothing. Its folder stays.
 func (l *lab) kill(name string) {
 	l.partition(name)
 	p := l.nodes[name]
@@ -74,7 +72,7 @@ func (l *lab) kill(name string) {
 	}
 }
 
-// stop ends a node or a worker in good order.
+// stop shuts a node or a worker down gracefully.
 func (l *lab) stop(name string) {
 	p := l.nodes[name]
 	if p == nil {
@@ -85,8 +83,7 @@ func (l *lab) stop(name string) {
 	delete(l.rafts, name)
 }
 
-// expectExit waits for an end, which is to be one of these; a run that is over ends everybody with
-// nil.
+// expectExit waits for a process to exit with one of the given errors, or with nil because its run is over.
 func (l *lab) expectExit(name string, p *process, any ...error) {
 	l.t.Helper()
 	err := <-p.done
@@ -99,18 +96,18 @@ func (l *lab) expectExit(name string, p *process, any ...error) {
 	l.t.Errorf("%s ended with %v", name, err)
 }
 
-// chaos is what goes wrong in a run, by chance that depends on a seed alone.
+// chaos injects seeded random faults into a lab.
 type chaos struct {
 	l       *lab
 	random  *rand.Rand
 	hosted  map[string][]uint32
-	crashes map[string]int // what went wrong how often
+	crashes map[string]int // number of faults, by kind
 }
 
-// faults are what the network does to messages while things go wrong.
+// faults delay, drop and duplicate messages.
 var faults = transporttest.Faults{Latency: 5 * time.Millisecond, Jitter: 40 * time.Millisecond, Loss: .05, Duplicate: .05}
 
-// begin starts everybody.
+// begin starts all nodes and workers.
 func (l *lab) begin(hosted map[string][]uint32) {
 	for _, id := range l.ids {
 		l.startNode(id)
@@ -129,15 +126,15 @@ func sorted[V any](m map[string]V) []string {
 	return names
 }
 
-// pause lets things be for a while.
+// pause sleeps for a random time.
 func (c *chaos) pause(mean time.Duration) {
 	time.Sleep(mean/4 + time.Duration(c.random.ExpFloat64()*float64(mean)))
 }
 
 func (c *chaos) one(names []string) string { return names[c.random.IntN(len(names))] }
 
-// strike does one thing wrong and puts it right again.
-func (c *chaos) strike() {
+// injectFault injects one fault, and repairs it.
+func (c *chaos) injectFault() {
 	l := c.l
 	workers := sorted(c.hosted)
 	kinds := []string{
@@ -197,12 +194,12 @@ func (c *chaos) strike() {
 	}
 }
 
-// rage strikes again and again for a while, and leaves everything whole.
-func (c *chaos) rage(during time.Duration) {
+// injectFaultsFor injects one fault after another, and leaves the cluster healthy.
+func (c *chaos) injectFaultsFor(during time.Duration) {
 	c.l.net.SetFaults(faults)
 	for began := time.Now(); time.Since(began) < during; {
 		c.pause(2 * time.Second)
-		c.strike()
+		c.injectFault()
 	}
 	c.l.net.SetFaults(transporttest.Faults{Latency: time.Millisecond})
 }

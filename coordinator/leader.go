@@ -29,6 +29,8 @@ type leader[T vec.Float] struct {
 
 	// The components, which have the files leader_*.go.
 	sessions    *sessionTable
+	attendance  *attendance
+	waits       waitReporter
 	groups      *groupTable[T] // nil without secure aggregation
 	observer    *machineObserver[T]
 	tasks       *taskScheduler[T]
@@ -49,6 +51,7 @@ type leader[T vec.Float] struct {
 	lastTimestamp            int64           // newest timestamp issued, in nanoseconds of run time
 	runStartTime             time.Time       // local time at which the run time was 0; zero before the run starts
 	lastTickedWindowDeadline int64           // window deadline for which the newest tick was proposed
+	isClockPaused            bool            // the run time stands still until the workers have returned
 	startProposed            bool            // the Start command has been proposed
 	finishProposed           bool            // the Finish entry has been proposed
 
@@ -95,7 +98,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 	n.mu.Lock()
 	n.leader.Store(l)
 	s := n.state
-	needsGenesis, needsResume := s.Genesis == nil, s.ResumeIsDue()
+	needsGenesis, needsResume := s.Genesis == nil, s.ResumeIsDue(n.startTerm)
 	l.startProposed, l.sessions.windowCountAtTermStart = s.Ledger.Started(), s.Ledger.Mark()
 	l.failures.Sound = s.Ledger.Version() > 0
 	n.mu.Unlock()
@@ -116,7 +119,10 @@ func (l *leader[T]) run(ctx context.Context) error {
 	}
 	l.subjects = n.subjects.WithRun(n.runID())
 	l.withLockedState(func(s *replica.State[T]) {
-		l.failures.hasExhaustedClients = len(s.Journal.Exhausted) > 0 // their workers may be gone for good
+		if l.restoreExclusionsLocked(s); s.Ledger.Started() {
+			l.attendance.beginTerm(needsResume || len(s.Holders) == 0 || s.Ledger.Stopped() != "")
+			l.isClockPaused, l.lastTimestamp = l.attendance.isPaused(), s.Time
+		}
 		l.sessions.restoreSessionsLocked(s.Holders)
 		n.evalQueue.enqueueIfDueLocked(s) // an earlier leader may have left an evaluation unfinished
 	})
@@ -195,6 +201,7 @@ func (l *leader[T]) loop(ctx context.Context) error {
 			l.sampleOwnClock()
 			err = l.expireLeases(ctx)
 			l.checkOverdueRounds()
+			l.publishProgress()
 		case <-l.wake:
 		case <-timer.C:
 		}
@@ -216,6 +223,9 @@ func (l *leader[T]) nextTimestamp() int64 {
 		l.lastTimestamp = max(l.lastTimestamp, s.Time) // run time is frozen before the start and after the stop
 	case l.n.cfg.hasFixedDurations():
 		l.lastTimestamp = max(l.lastTimestamp, s.Time) // only the configured durations advance run time; a restart does not
+	case l.isClockPaused:
+		l.runStartTime, l.n.stateUpdatedAt = time.Time{}, time.Now().Add(-time.Duration(max(0, l.lastTimestamp-s.Time)))
+		l.n.publishStatusLocked()
 	case l.runStartTime.IsZero():
 		l.lastTimestamp = max(l.lastTimestamp, l.n.runTimeLocked())
 		l.runStartTime = time.Now().Add(-time.Duration(l.lastTimestamp))
@@ -260,22 +270,19 @@ func (l *leader[T]) runLoopIteration(ctx context.Context) (time.Duration, error)
 	if err := l.completePendingJoins(ctx); err != nil {
 		return 0, err
 	}
+	if err := l.followPause(ctx); err != nil || l.isClockPaused {
+		return time.Hour, err
+	}
 	if err := l.tasks.assignTask(ctx); err != nil {
 		return 0, err
 	}
-	if err := l.registerClients(ctx); err != nil {
+	if err := l.registerClients(ctx, l.nextTimestamp); err != nil {
+		return 0, err
+	}
+	if err := l.proposeProgress(ctx); err != nil {
 		return 0, err
 	}
 	if err := l.proposePendingEntries(ctx); err != nil {
-		return 0, err
-	}
-	if err := l.stopIfAllClientsFail(ctx); err != nil {
-		return 0, err
-	}
-	if err := l.resolveExhaustion(ctx); err != nil {
-		return 0, err
-	}
-	if err := l.proposeFinishIfDone(ctx); err != nil {
 		return 0, err
 	}
 	if l.n.cfg.hasFixedDurations() {
@@ -318,40 +325,6 @@ func (l *leader[T]) proposePendingEntries(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// proposeFinishIfDone proposes the Finish entry once the run has stopped and its final model has
-// been evaluated.
-func (l *leader[T]) proposeFinishIfDone(ctx context.Context) error {
-	var evaluated, canFinish bool
-	l.withLockedState(func(s *replica.State[T]) {
-		evaluated = s.Problem == nil || l.n.evalQueue.isEvaluatedLocked(s.Model.Newest().Number)
-		canFinish = s.Ledger.Stopped() != "" && !s.Finished && !l.finishProposed && (evaluated || l.hasNoEvaluator()) &&
-			!l.finalDownloads.arePending.Load()
-	})
-	if canFinish && !evaluated {
-		l.n.log.Warn("skipping the final evaluation: no workers are left")
-	}
-	if !canFinish {
-		return nil
-	}
-	l.finishProposed = true
-	l.observer.finish()
-	if err := l.proposePendingEntries(ctx); err != nil {
-		return err
-	}
-	return l.updateQueue.flushAndPropose(ctx, replica.Finish{})
-}
-
-// hasNoEvaluator reports whether nobody can evaluate: the node has no data, and no worker that
-// could take the task is connected although the term's first lease period has passed.
-func (l *leader[T]) hasNoEvaluator() bool {
-	for _, w := range l.sessions.workers {
-		if l.n.cfg.Run.Evaluate.By != "clients" || w.hasClientData() || len(l.sessions.pendingJoins) > 0 {
-			return false
-		}
-	}
-	return l.n.problem == nil && !l.sessions.isInFirstLease()
 }
 
 // wakeLoop wakes the leader loop without blocking.

@@ -11,6 +11,7 @@ import (
 
 	"weir/ledger"
 	"weir/protocol"
+	"weir/replica"
 	"weir/transport"
 )
 
@@ -62,22 +63,37 @@ func (l *leader[T]) executeControl(ctx context.Context, c protocol.Control) erro
 	return errors.New("unknown operator command: expected stop, add a node, remove a node or retire a client")
 }
 
-// retireClient permanently removes a client from the run.
+// retireClient removes a client's share from the run. With secure aggregation, its whole group goes.
 func (l *leader[T]) retireClient(ctx context.Context, client uint32) error {
-	l.n.mu.Lock()
-	known, present := l.n.state.Ledger.Known(client), l.n.state.Ledger.Standing(client).Present
-	l.n.mu.Unlock()
+	result := make(chan error, 1)
+	l.runOnLoop(ctx, func() { result <- l.proposeRetirement(ctx, client) })
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (l *leader[T]) proposeRetirement(ctx context.Context, client uint32) error {
+	var isKnown, isPresent bool
+	var contributor uint32
+	l.withLockedState(func(s *replica.State[T]) {
+		contributor = s.FindContributor(client)
+		isKnown, isPresent = s.Ledger.Known(client), s.Ledger.Standing(contributor).Present
+	})
 	switch {
-	case !known:
+	case !isKnown:
 		return fmt.Errorf("%s %d", protocol.NoSuchClient, client)
-	case present:
+	case isPresent && !l.attendance.isAway(client):
 		return fmt.Errorf("cannot retire client %d while it is active: stop its worker first, and wait %v", client, time.Duration(protocol.Lease))
 	}
 	l.n.log.Info("operator requested retiring a client", zap.Uint32("client", client))
-	l.runOnLoop(ctx, func() {
-		if err := l.proposeCommand(ctx, ledger.Command{Kind: ledger.Retire, Time: l.nextTimestamp(), Client: client}); err != nil {
-			l.endTerm(err)
+	now := l.nextTimestamp()
+	if isPresent {
+		if err := l.proposeOrEndTerm(ctx, replica.Command{Kind: ledger.Leave, Time: now, Client: contributor}); err != nil {
+			return err
 		}
-	})
-	return nil
+	}
+	return l.proposeOrEndTerm(ctx, replica.Command{Kind: ledger.Retire, Time: now, Client: contributor})
 }

@@ -2,7 +2,9 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -51,6 +53,12 @@ func (r *evaluator[T]) runLoop(ctx context.Context) {
 			if err == nil {
 				metrics, counts, err = problem.EvaluateWithCounts(ctx, r.problem, v.Number, x, problem.Parallel(runtime.GOMAXPROCS(0)))
 			}
+			if failure := (*problem.Failure)(nil); errors.As(err, &failure) {
+				r.loop.runOnLoop(ctx, func() {
+					r.proposeFailure(ctx, v.Number, problem.Brief(failure.What)) //nolint:errcheck // an error ends the term
+				})
+				return
+			}
 			if err != nil {
 				r.endTerm(fmt.Errorf("evaluating version %d: %w", v.Number, err))
 				return
@@ -95,4 +103,14 @@ func (r *evaluator[T]) propose(ctx context.Context, metrics problem.Metrics, cou
 		e.current, e.lastEvaluatedVersion = nil, max(e.lastEvaluatedVersion, int64(m.Version))
 	})
 	return r.loop.proposeOrEndTerm(ctx, m)
+}
+
+// proposeFailure stops the run, and gives up its remaining evaluations.
+func (r *evaluator[T]) proposeFailure(ctx context.Context, version uint64, why string) error {
+	r.loop.withLockedState(func(s *replica.State[T]) {
+		r.queue.cancelAllLocked(s.Model)
+		r.queue.lastQueuedVersion, r.queue.lastEvaluatedVersion = math.MaxInt64, math.MaxInt64
+	})
+	stop := replica.Command{Kind: ledger.Stop, Time: r.loop.nextTimestamp(), Why: replica.EvaluationFailure(version, why)}
+	return r.loop.proposeOrEndTerm(ctx, stop)
 }

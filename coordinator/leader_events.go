@@ -108,7 +108,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	}
 	l.updateQueue.preAggregator.batchSizes.recordDecision(d, e.Kind == replica.AdmissionEntry)
 	if d.Stopped != "" {
-		l.mustAnnounceStop = true
+		l.mustAnnounceStop, l.attendance.hasStopped, l.attendance.pauseDeadline = true, true, 0
 		l.observer.observeMachinesLocked(true)
 		l.n.log.Info("stopped", zap.String("why", d.Stopped), zap.Uint64("version", l.n.state.Ledger.Version()))
 	}

@@ -2,14 +2,12 @@ package coordinator
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 
 	"go.uber.org/zap"
 
 	"weir/internal/roster"
-	"weir/keys"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
@@ -25,9 +23,6 @@ type failureTracker struct {
 	excludedProcesses map[uint32]string // by client that was excluded for oversized updates: its worker process
 	stopReason        string            // why the run must stop; empty if it can continue
 	stopProposed      bool              // the Stop command has been proposed
-
-	hasExhaustedClients bool   // a worker has reported any
-	flushedVersion      uint64 // the version for which the newest Flush command was proposed
 }
 
 // recordRoundResult records whether a client's round failed, and schedules a stop if all clients
@@ -52,17 +47,6 @@ func (l *leader[T]) recordRoundResult(c *ledger.Command) {
 	if c.Why != "" {
 		l.failures.stopReason = replica.Failure(fmt.Sprintf("every client fails; client %d, round %d: %s", c.Client, c.Seq, c.Why))
 	}
-}
-
-// stopIfAllClientsFail proposes a Stop command if recordRoundResult has found that all clients keep
-// failing.
-func (l *leader[T]) stopIfAllClientsFail(ctx context.Context) error {
-	why := l.failures.stopReason
-	if l.failures.stopReason = ""; why == "" {
-		return nil
-	}
-	l.failures.stopProposed = true
-	return l.proposeCommand(ctx, ledger.Command{Kind: ledger.Stop, Time: l.nextTimestamp(), Why: why})
 }
 
 // roundFailureReason returns why a client's round failed, or "" if it succeeded.
@@ -90,7 +74,7 @@ func (l *leader[T]) checkOversizedLocked(client uint32, why ledger.Reason) {
 	case roster.Excluded:
 		l.n.alarms.SetOversizedAlarm(client, host.name, refused, true)
 		l.failures.excludedProcesses[client] = host.process
-		l.sessions.scheduleDeparture(clientLastSeen{client: client, windowCount: l.n.state.Ledger.Mark()})
+		l.sessions.scheduleDeparture(clientLastSeen{client, l.n.state.Ledger.Mark(), ledger.LeftExcluded + host.process})
 		l.n.log.Error("excluding a client whose updates keep exceeding aggregate.max_norm; restart its worker to readmit it",
 			zap.Uint32("client", client), zap.String("worker", host.name), zap.Int("refused", refused))
 	}
@@ -108,60 +92,32 @@ func (f *failureTracker) tryReadmit(client uint32, process string) (admitted, fo
 	return true, true
 }
 
-// recordExhaustedClientsLocked notes which of a worker's clients have used their privacy budgets, or
-// have reached the last step of their scripts.
-func (l *leader[T]) recordExhaustedClientsLocked(s *replica.State[T], w *workerSession, h *protocol.Hello) {
-	w.exhaustedClients = slices.DeleteFunc(w.exhaustedClients, h.Covers)
-	for _, id := range h.Exhausted {
-		if folder := l.n.cfg.Keys; !h.Covers(id) || folder != nil && !folder.Users.HostsClient(h.Worker, id) || !s.Ledger.Known(id) {
-			continue
-		}
-		w.exhaustedClients = append(w.exhaustedClients, id)
-		isUnhosted := l.sessions.clientHosts.get(id) == nil && !l.sessions.reconnectGracePeriodOver
-		if s.Ledger.Standing(id).Present && isUnhosted { // it told an earlier leader
-			l.sessions.scheduleDeparture(clientLastSeen{id, l.sessions.windowCountAtTermStart, true})
+// restoreExclusionsLocked takes over the exclusions for oversized updates that earlier leaders have logged.
+func (l *leader[T]) restoreExclusionsLocked(s *replica.State[T]) {
+	for client, process := range s.Journal.Standings.Excluded {
+		if process != "" {
+			l.failures.excludedProcesses[client] = process
+			l.failures.RestoreExclusion(client)
 		}
 	}
-	slices.Sort(w.exhaustedClients)
-	w.exhaustedClients = slices.Compact(w.exhaustedClients)
-	l.failures.hasExhaustedClients = l.failures.hasExhaustedClients || len(w.exhaustedClients) > 0
 }
 
-// resolveExhaustion proposes what the roster decides for a run that cannot go on without its
-// exhausted or revoked clients.
-func (l *leader[T]) resolveExhaustion(ctx context.Context) error {
-	f := &l.failures
-	_, isSample := l.n.cfg.Run.Privacy.Sample()
-	if !f.hasExhaustedClients && !isSample || f.stopProposed {
-		return nil
-	}
-	isExhausted := map[uint32]bool{}
-	for _, w := range l.sessions.workers {
-		for _, id := range w.exhaustedClients {
-			isExhausted[id] = true
+// recordWithdrawalsLocked notes which of a worker's clients train no more, and has the log record why.
+func (l *leader[T]) recordWithdrawalsLocked(s *replica.State[T], w *workerSession, h *protocol.Hello) {
+	withdraw := func(clients []uint32, standing replica.Standing, why string) {
+		for _, id := range clients {
+			if folder := l.n.cfg.Keys; !h.Covers(id) || folder != nil && !folder.Users.HostsClient(h.Worker, id) || !s.Ledger.Known(id) ||
+				l.sessions.clientHosts.get(id) != nil || l.sessions.withdrawals[id] == (withdrawal{w, standing}) {
+				continue
+			}
+			group := s.FindContributor(id) // which cannot continue without a member
+			l.sessions.withdrawals[id] = withdrawal{w, standing}
+			w.hasFinishedClients = w.hasFinishedClients || standing == replica.Finished
+			if logged := s.FindStanding(group); logged == replica.Present || logged == replica.Absent {
+				l.sessions.scheduleDeparture(clientLastSeen{group, w.windowCountAtHeartbeat, why})
+			}
 		}
 	}
-	var c ledger.Command
-	var isNeeded bool
-	l.withLockedState(func(s *replica.State[T]) {
-		cannotReturn := func(id uint32) bool {
-			// A client without a key and without a round may be at a site that has yet to join. The run
-			// waits for it only until a first client is exhausted.
-			return isExhausted[id] || s.Journal.Exhausted[id] || (f.hasExhaustedClients || s.Ledger.Standing(id).Seq > 0) && l.isRevoked(id)
-		}
-		c, isNeeded = f.ResolveExhaustion(s.Ledger, cannotReturn, l.n.cfg.Run.Privacy)
-	})
-	if !isNeeded || c.Kind == ledger.Flush && c.Seq == f.flushedVersion {
-		return nil
-	}
-	f.stopProposed, f.flushedVersion, c.Time = c.Kind == ledger.Stop, c.Seq, l.nextTimestamp()
-	return l.proposeCommand(ctx, c)
-}
-
-// isRevoked reports whether no worker may host a client. A service withdraws the key of a site that
-// has left it, or that refuses the run, as after its limits.time.
-func (l *leader[T]) isRevoked(id uint32) bool {
-	folder := l.n.cfg.Keys
-	hostsClient := func(u keys.User) bool { return u.Role == keys.Worker && u.Clients.Has(id) }
-	return folder != nil && !slices.ContainsFunc(folder.Users.All(), hostsClient)
+	withdraw(h.Exhausted, replica.Finished, ledger.LeftExhausted)
+	withdraw(h.Excluded, replica.Excluded, ledger.LeftExcluded)
 }

@@ -34,6 +34,7 @@ type groupTable[T vec.Float] struct {
 	alarms          *alarms.Board
 	rateLimiter     *rateLimiter
 	sessions        *sessionTable
+	attendance      *attendance
 	failures        *failureTracker
 	clientsToNotify map[uint32]bool // leader.clientsToNotify
 
@@ -67,7 +68,7 @@ type group[T vec.Float] struct {
 
 // renewMemberLocked records the group and the offer in a heartbeat, and returns the
 // notification for the worker's client. There is none until this leader knows the whole group.
-func (t *groupTable[T]) renewMemberLocked(s *replica.State[T], w *workerSession, h *protocol.Hello) []protocol.Note {
+func (t *groupTable[T]) renewMemberLocked(s *replica.State[T], h *protocol.Hello) []protocol.Note {
 	id := h.Group.Client
 	m := groupMember{worker: h.Worker, pinned: strings.Join(h.Group.Members, " "), size: len(h.Group.Members), index: h.Group.Index}
 	old := t.members[id]
@@ -83,10 +84,6 @@ func (t *groupTable[T]) renewMemberLocked(s *replica.State[T], w *workerSession,
 	}
 	if g == nil {
 		return nil
-	}
-	if len(h.Exhausted) > 0 && !slices.Contains(w.exhaustedClients, g.client) { // a group cannot continue without a member
-		w.exhaustedClients = append(w.exhaustedClients, g.client)
-		t.failures.hasExhaustedClients = true
 	}
 	return []protocol.Note{t.newNoteLocked(s, g, m.index)}
 }
@@ -166,17 +163,6 @@ func (t *groupTable[T]) findDisconnectedMembers(g *group[T]) []uint32 {
 	return slices.DeleteFunc(slices.Clone(g.members), func(id uint32) bool { return t.sessions.clientHosts.get(id) != nil })
 }
 
-// countMissingMembers is countMissingClientsLocked with secure aggregation.
-func (t *groupTable[T]) countMissingMembers() int {
-	missing := t.cfg.Run.Clients.Count
-	for id := range t.members {
-		if t.sessions.clientHosts.get(id) != nil {
-			missing--
-		}
-	}
-	return missing
-}
-
 // registerGroups is registerClients with secure aggregation. It proposes the commands that make the
 // ledger's clients match the groups. It acts only when all proposals are applied, so it repeats none.
 func (l *leader[T]) registerGroups(ctx context.Context) error {
@@ -240,7 +226,9 @@ func (t *groupTable[T]) newRegistration(g *group[T]) ledger.Command {
 // planPresenceLocked returns the commands by which groups leave and return. Leaving voids a
 // group's round, so a complete group whose round cannot finish leaves too, and returns next time.
 func (t *groupTable[T]) planPresenceLocked(s *replica.State[T]) (commands []ledger.Command) {
-	t.sessions.missingClientCount.Store(0)
+	if t.sessions.missingClientCount.Store(0); t.attendance.isUnattended {
+		return nil
+	}
 	for id := range uint32(s.Ledger.Clients()) {
 		if g := t.byClient[id]; t.sessions.reconnectGracePeriodOver && s.Ledger.Standing(id).Present && (g == nil || g.client != id) {
 			commands = append(commands, ledger.Command{Kind: ledger.Leave, Client: id}) // a member has not reached this leader

@@ -6,7 +6,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"weir/internal/roster"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
@@ -14,9 +13,9 @@ import (
 
 // registerClients proposes the registration of connected clients in id order, and starts the run
 // once enough have joined.
-func (l *leader[T]) registerClients(ctx context.Context) error {
+func (l *leader[T]) registerClients(ctx context.Context, nextTimestamp func() int64) error {
 	n := l.n
-	if err := l.registerReturnedClients(ctx); err != nil {
+	if err := l.registerReturnedClients(ctx, nextTimestamp); err != nil {
 		return err
 	}
 	if l.groups != nil {
@@ -35,7 +34,7 @@ func (l *leader[T]) registerClients(ctx context.Context) error {
 		return nil
 	}
 	clear(l.sessions.joiningClients)
-	now := l.nextTimestamp()
+	now := nextTimestamp()
 	for _, m := range ready {
 		if absent[m.Client] {
 			if err := l.registerAbsentClient(ctx, m.Client, now); err != nil {
@@ -61,14 +60,14 @@ func (l *leader[T]) registerClients(ctx context.Context) error {
 
 // registerReturnedClients re-registers clients whose worker was briefly unresponsive, so that the
 // ledger discounts the windows they missed.
-func (l *leader[T]) registerReturnedClients(ctx context.Context) error {
+func (l *leader[T]) registerReturnedClients(ctx context.Context, nextTimestamp func() int64) error {
 	returned := l.sessions.returnedClients
 	l.sessions.returnedClients = nil
-	if l.n.cfg.keepsAbsentClients() { // they have missed nothing
+	if l.n.cfg.waitsForRounds() { // they have missed nothing
 		return nil
 	}
 	for _, s := range returned {
-		c := ledger.Command{Kind: ledger.Register, Time: l.nextTimestamp(), Client: s.client, Seq: s.windowCount}
+		c := ledger.Command{Kind: ledger.Register, Time: nextTimestamp(), Client: s.client, Seq: s.windowCount}
 		if err := l.proposeCommand(ctx, c); err != nil {
 			return err
 		}
@@ -99,29 +98,11 @@ func (l *leader[T]) registerAbsentClient(ctx context.Context, id uint32, now int
 	return nil
 }
 
-// countMissingClientsLocked returns how many more clients must join before the run can start.
-func (l *leader[T]) countMissingClientsLocked(s *replica.State[T]) int {
-	if s.Ledger.Started() {
-		return 0
-	}
-	if l.groups != nil {
-		return l.groups.countMissingMembers()
-	}
-	clients := &l.n.cfg.Run.Clients
-	missing := cmp.Or(clients.Minimum, clients.Count) - len(l.sessions.joiningClients)
-	for i := range uint32(s.Ledger.Clients()) {
-		if _, joins := l.sessions.joiningClients[i]; !joins && s.Ledger.Standing(i).Present {
-			missing--
-		}
-	}
-	return max(0, missing)
-}
-
 // isReadyToRegisterLocked updates the count of missing clients, and reports whether the run need
 // not wait any longer.
 func (l *leader[T]) isReadyToRegisterLocked(s *replica.State[T]) bool {
 	n := l.n
-	missing, problemAgreed := l.countMissingClientsLocked(s), s.Problem != nil
+	missing, problemAgreed := countMissingClients(l.decideProgressLocked(s)), s.Problem != nil && s.Ledger.Stopped() == ""
 	for _, w := range l.sessions.workers { // a mismatched worker that joined early is rejected at its next heartbeat
 		problemAgreed = problemAgreed && n.statusView.Load().matchesProblem(w.problemDigest)
 	}
@@ -154,12 +135,12 @@ func (l *leader[T]) planRegistrationLocked(s *replica.State[T]) (ready []protoco
 func (l *leader[T]) expireLeases(ctx context.Context) error {
 	l.sessions.leaseClock.tick()
 	var leave []clientLastSeen
-	l.withLockedState(func(s *replica.State[T]) { leave = l.sessions.removeExpiredSessionsLocked(s.Ledger, s.Finished) })
+	var rules ledger.Rules
+	l.withLockedState(func(s *replica.State[T]) {
+		leave, rules = l.attendance.selectDepartures(l.sessions.removeExpiredSessionsLocked(s.Ledger, s.Finished), s.Ledger), s.Ledger.Rules()
+	})
 	for _, g := range leave {
-		c := ledger.Command{Kind: ledger.Leave, Time: l.nextTimestamp(), Client: g.client}
-		if g.isExhausted {
-			c = roster.NewDeparture(c.Client, c.Time)
-		}
+		c := replica.NewLeave(rules, g.client, l.nextTimestamp(), g.why)
 		c.Seq = g.windowCount
 		if err := l.proposeCommand(ctx, c); err != nil {
 			return err

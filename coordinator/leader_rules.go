@@ -70,6 +70,9 @@ func (r *ruleRunner[T]) run(ctx context.Context) {
 }
 
 func (r *ruleRunner[T]) openCombiner(ctx context.Context) (problem.Combiner[T], error) {
+	if c, isSet := r.cfg.combiner.(problem.Combiner[T]); isSet {
+		return c, nil
+	}
 	r.mu.Lock()
 	described := r.stateLocked().Problem
 	r.mu.Unlock()

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,8 +11,10 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
+	"weir/replica"
 )
 
 // workerSession is the leader's state for the process that owns a worker name. The name and process
@@ -24,7 +27,10 @@ type workerSession struct {
 	isRestored                bool          // the session is from the log, and this leader has had no heartbeat yet
 	leftGracefully            bool          // the worker announced a graceful shutdown
 	clients                   []uint32
-	exhaustedClients          []uint32      // from Hello.Exhausted
+	hasFinishedClients        bool          // see Hello.Exhausted
+	hasJoined                 bool          // this leader has answered a heartbeat of this process
+	isDraining                bool          // the worker is shutting down
+	joinedAt                  time.Duration // lease-clock time at which this process joined the running run; 0 if it has kept running
 	lacksFinalModel           bool          // from Hello.LacksFinalModel
 	problemDigest             string        // from Hello.Problem
 	fastestStepNanos          float64       // from Hello.Step
@@ -39,7 +45,20 @@ type workerSession struct {
 
 // hasClientData reports whether the worker can evaluate on a client's data. An exhausted client trains
 // no more, but still evaluates.
-func (w *workerSession) hasClientData() bool { return len(w.clients)+len(w.exhaustedClients) > 0 }
+func (w *workerSession) hasClientData() bool { return len(w.clients) > 0 || w.hasFinishedClients }
+
+// withdrawal is a worker's statement that one of its clients trains no more.
+type withdrawal struct {
+	worker   *workerSession
+	standing replica.Standing
+}
+
+// sessionView is what status requests see of the leader. It is immutable.
+type sessionView struct {
+	wait        *replica.Wait             // nil while the run advances
+	workers     map[string]*workerSession // those that have reached this leader, and whose leases last
+	withdrawals map[uint32]withdrawal
+}
 
 // pendingJoin is a heartbeat whose reply is deferred until the log confirms the process as owner of
 // its name. All updates of the previous process precede that entry, so the reply carries their
@@ -74,8 +93,11 @@ func (c *leaseClock) read() time.Duration {
 type clientLastSeen struct {
 	client      uint32
 	windowCount uint64
-	isExhausted bool
+	why         string // the reason of its Leave command
 }
+
+// isAbsent reports whether the client lacks only its worker.
+func (c clientLastSeen) isAbsent() bool { return c.why == "" || c.why == ledger.LeftStopped }
 
 // clientHosts maps each client id to the worker session that hosts the client.
 type clientHosts []atomic.Pointer[workerSession]
@@ -110,16 +132,18 @@ type sessionTable struct {
 	leaseClock                leaseClock
 	pendingJoins              []pendingJoin
 	joiningClients            map[uint32]protocol.Member // connected clients that are not yet registered in the ledger
-	departedClients           []clientLastSeen           // clients to remove from the run at the next lease check
-	returnedClients           []clientLastSeen           // clients whose worker was unresponsive and returned within its lease
-	lastCheckedClient         uint32                     // the client most recently checked for an overdue round
-	lastDownloadRoundByClient map[uint32]uint64          // newest round whose base model each client has downloaded
-	reconnectGracePeriodOver  bool                       // the first lease period, for workers to reclaim their clients, is over
-	windowCountAtTermStart    uint64                     // the ledger's window count (Ledger.Mark) at the start of the term
+	withdrawals               map[uint32]withdrawal
+	departedClients           []clientLastSeen  // clients to remove from the run at the next lease check
+	returnedClients           []clientLastSeen  // clients whose worker was unresponsive and returned within its lease
+	lastCheckedClient         uint32            // the client most recently checked for an overdue round
+	lastDownloadRoundByClient map[uint32]uint64 // newest round whose base model each client has downloaded
+	reconnectGracePeriodOver  bool              // the first lease period, for workers to reclaim their clients, is over
+	windowCountAtTermStart    uint64            // the ledger's window count (Ledger.Mark) at the start of the term
 	schemaAgreement           schemaAgreement
 
 	// Other goroutines may read these fields.
-	clientHosts        clientHosts  // written only by the leader loop
+	clientHosts        clientHosts // written only by the leader loop
+	view               atomic.Pointer[sessionView]
 	missingClientCount atomic.Int64 // clients still needed to start the run; written only by the leader loop
 }
 
@@ -127,12 +151,52 @@ func newSessionTable(cfg *Config, log *zap.Logger) *sessionTable {
 	return &sessionTable{
 		cfg: cfg, log: log, workers: map[string]*workerSession{}, leaseClock: leaseClock{lastTick: time.Now()},
 		joiningClients: map[uint32]protocol.Member{}, lastDownloadRoundByClient: map[uint32]uint64{},
-		clientHosts: make(clientHosts, cfg.Run.Clients.Capacity()),
+		clientHosts: make(clientHosts, cfg.Run.Clients.Capacity()), withdrawals: map[uint32]withdrawal{},
 	}
 }
 
 // isInFirstLease reports whether the workers of the previous leader may still be reconnecting.
 func (t *sessionTable) isInFirstLease() bool { return t.leaseClock.now < protocol.Lease }
+
+// isConnected reports whether the worker of a client has joined this leader, and is staying.
+func (t *sessionTable) isConnected(client uint32) bool {
+	w := cmp.Or(t.clientHosts.get(client), t.withdrawals[client].worker)
+	return w != nil && t.workers[w.name] == w && w.hasJoined && !w.isDraining && !t.isUnresponsive(w)
+}
+
+// hasEvaluator reports whether a worker could evaluate, or may still reconnect.
+func (t *sessionTable) hasEvaluator() bool {
+	for _, w := range t.workers {
+		if t.cfg.Run.Evaluate.By != "clients" || w.hasClientData() || len(t.pendingJoins) > 0 {
+			return true
+		}
+	}
+	return t.isInFirstLease()
+}
+
+// publishView shows the sessions and the run's wait to status requests.
+func (t *sessionTable) publishView(wait *replica.Wait) {
+	workers := maps.Clone(t.workers)
+	maps.DeleteFunc(workers, func(_ string, w *workerSession) bool { return !w.hasJoined })
+	t.view.Store(&sessionView{wait, workers, maps.Clone(t.withdrawals)})
+}
+
+// readView returns the newest view. It is empty on a follower, whose table is nil.
+func (t *sessionTable) readView() *sessionView {
+	if t == nil {
+		return new(sessionView)
+	}
+	return cmp.Or(t.view.Load(), new(sessionView))
+}
+
+// findShownHost returns the live worker of a client, also of one that trains no more. Any goroutine may call it.
+func (t *sessionTable) findShownHost(client uint32) *workerSession {
+	view := t.readView()
+	if w := view.withdrawals[client].worker; w != nil && view.workers[w.name] == w {
+		return w
+	}
+	return t.clientHosts.get(client)
+}
 
 // endSession makes the lease of a worker that has announced its exit expire now.
 func (t *sessionTable) endSession(w *workerSession) {
@@ -184,7 +248,7 @@ func (t *sessionTable) replaceSession(old, w *workerSession, clients []protocol.
 	t.workers[w.name] = w
 	if old != nil {
 		w.windowCountAtHeartbeat, w.wasUnresponsive, w.clients = old.windowCountAtHeartbeat, t.isUnresponsive(old), old.clients
-		w.exhaustedClients, w.isRestored = old.exhaustedClients, old.isRestored
+		w.hasFinishedClients, w.isRestored = old.hasFinishedClients, old.isRestored
 	}
 	for _, client := range w.clients {
 		if t.clientHosts.get(client) == old {
@@ -196,8 +260,9 @@ func (t *sessionTable) replaceSession(old, w *workerSession, clients []protocol.
 	}
 }
 
-// dropUnhostedClients schedules the removal of clients that w no longer hosts.
-func (t *sessionTable) dropUnhostedClients(w *workerSession, h *protocol.Hello) {
+// dropUnhostedClients schedules the removal of clients that w no longer hosts. Workers of earlier releases
+// do not list those that keep failing, so they are added to h.
+func (t *sessionTable) dropUnhostedClients(w *workerSession, h *protocol.Hello, keepsFailing func(client uint32) bool) {
 	if slices.EqualFunc(w.clients, h.Clients, func(id uint32, m protocol.Member) bool { return id == m.Client }) {
 		return
 	}
@@ -209,17 +274,21 @@ func (t *sessionTable) dropUnhostedClients(w *workerSession, h *protocol.Hello) 
 		if h.Covers(client) && !hosted[client] && t.clientHosts.get(client) == w {
 			t.clientHosts.set(client, nil)
 			delete(t.joiningClients, client)
-			t.scheduleDeparture(clientLastSeen{client, w.windowCountAtHeartbeat, slices.Contains(h.Exhausted, client)})
+			if !semantics.Has(h.Rules, semantics.LoggedStandings) && keepsFailing(client) {
+				h.Excluded = append(h.Excluded, client)
+			}
+			if !slices.Contains(h.Exhausted, client) && !slices.Contains(h.Excluded, client) {
+				t.scheduleDeparture(clientLastSeen{client, w.windowCountAtHeartbeat, ledger.LeftStopped})
+			}
 		}
 	}
 }
 
 // removeExpiredSessionsLocked deletes the sessions whose lease has expired, and returns the clients
-// that must leave the run.
+// that have lost their workers or train no more.
 func (t *sessionTable) removeExpiredSessionsLocked(run *ledger.Ledger, isFinished bool) []clientLastSeen {
 	gone := t.departedClients
 	t.departedClients = nil
-	departed := len(gone)
 	for name, w := range t.workers {
 		if !t.isLeaseExpired(w) {
 			continue
@@ -230,34 +299,33 @@ func (t *sessionTable) removeExpiredSessionsLocked(run *ledger.Ledger, isFinishe
 			t.log.Warn("worker lost: no heartbeat for "+time.Duration(protocol.Lease).String(), zap.String("worker", name),
 				zap.Int("clients", len(w.clients)))
 		}
-		delete(t.workers, name)
+		why := ""
+		if delete(t.workers, name); w.isDraining && !(t.cfg.AwaitsWorkers && t.cfg.hasFixedDurations()) {
+			why = ledger.LeftStopped
+		}
 		for _, client := range w.clients {
 			if t.clientHosts.get(client) == w {
 				t.clientHosts.set(client, nil)
 				delete(t.joiningClients, client)
-				gone = append(gone, clientLastSeen{client: client, windowCount: w.windowCountAtHeartbeat})
+				gone = append(gone, clientLastSeen{client, w.windowCountAtHeartbeat, why})
 			}
 		}
 	}
 	if !t.reconnectGracePeriodOver && !t.isInFirstLease() {
 		t.reconnectGracePeriodOver = true
 		for i := range uint32(run.Clients()) {
-			if t.clientHosts.get(i) == nil {
+			if t.clientHosts.get(i) == nil && t.withdrawals[i].worker == nil {
 				gone = append(gone, clientLastSeen{client: i, windowCount: t.windowCountAtTermStart})
 			}
 		}
 	}
-	if t.cfg.keepsAbsentClients() {
-		gone = gone[:departed]
-	}
-	leave := gone[:0]
-	for _, g := range gone {
-		// planPresenceLocked lets the group of an exhausted member leave.
-		if run.Standing(g.client).Present && run.Started() && !(g.isExhausted && t.cfg.Run.Aggregate.Secure) {
-			leave = append(leave, g)
+	return slices.DeleteFunc(gone, func(c clientLastSeen) bool {
+		if !run.Standing(c.client).Present { // the log may still lack the reason
+			return c.isAbsent() || !semantics.Has(run.Rules(), semantics.LoggedStandings)
 		}
-	}
-	return leave
+		// planPresenceLocked lets the group of an exhausted member leave.
+		return !run.Started() || c.why == ledger.LeftExhausted && t.cfg.Run.Aggregate.Secure
+	})
 }
 
 // fastestStepTime returns the shortest local step time that any worker has reported, in

@@ -77,8 +77,11 @@ func TestSessionTableAwaitsWorkersWithFixedDurations(t *testing.T) {
 	sessions, s := newTestSessions(cfg), newStartedState(t, cfg.Run)
 	cfg.Run.Clients.Durations = append(cfg.Run.Clients.Durations, 1)
 	sessions.leaseClock.now = 2 * protocol.Lease
-	sessions.scheduleDeparture(clientLastSeen{client: 2})
-	if leave := sessions.removeExpiredSessionsLocked(s.Ledger, false); len(leave) != 1 || leave[0].client != 2 {
+	sessions.workers["w2"].lastHeartbeat, sessions.workers["w2"].hasJoined = sessions.leaseClock.now, true
+	sessions.dropUnhostedClients(sessions.workers["w2"], &protocol.Hello{Rules: ledger.NewestRules}, nil)
+	sessions.reconnectGracePeriodOver = true
+	gone := sessions.removeExpiredSessionsLocked(s.Ledger, false)
+	if leave := newAttendance(cfg, sessions).selectDepartures(gone, s.Ledger); len(leave) != 1 || leave[0].client != 2 {
 		t.Errorf("%v leave", leave)
 	}
 }

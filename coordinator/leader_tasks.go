@@ -15,7 +15,6 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/internal/classify"
-	"weir/ledger"
 	"weir/privacy"
 	"weir/problem"
 	"weir/protocol"
@@ -246,9 +245,7 @@ func (t *taskScheduler[T]) handleFailedEvaluation(ctx context.Context, w *worker
 		clear(t.assignees)
 		return t.assignTask(ctx)
 	}
-	t.loop.withLockedState(func(s *replica.State[T]) { t.evaluator.queue.cancelAllLocked(s.Model) })
-	failure := replica.Failure(fmt.Sprintf("evaluating version %d: %s", t.Evaluate-1, why))
-	return t.loop.proposeCommand(ctx, ledger.Command{Kind: ledger.Stop, Time: t.loop.nextTimestamp(), Why: failure})
+	return t.evaluator.proposeFailure(ctx, t.Evaluate-1, why)
 }
 
 // isPartial reports whether an evaluation by sites with their own data can go on without those

@@ -57,7 +57,7 @@ func TestAProposedStopEndsTheOpening(t *testing.T) {
 		t.Fatal("no worker is asked for the initial model")
 	}
 	l.failures.stopReason = replica.Failure("a group is incomplete")
-	if err := l.stopIfAllClientsFail(t.Context()); err != nil {
+	if err := l.proposeProgress(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if l.tasks.selectTask().Describe {

@@ -1,7 +1,9 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -28,6 +30,8 @@ type updateQueue[T vec.Float] struct {
 	rateLimiter   *rateLimiter
 	spiller       *spiller
 	sessions      *sessionTable
+	attendance    *attendance
+	failures      *failureTracker
 	proposer      *batchProposer
 	loop          updateLoop[T]
 	modelBytes    func() int
@@ -73,7 +77,11 @@ func (q *updateQueue[T]) handleUpdate(ctx context.Context, u *update) error {
 	case q.proposedRoundByClient[u.client] == u.seq:
 		q.rateLimiter.chargeSender(u.worker, uselessMessageCost)
 		return nil // a resend of an update that is already proposed
-	case u.seq > clientState.Seq || q.cfg.hasFixedDurations() && clientState.Awaited && u.seq == clientState.Seq:
+	case u.rejectionReason == ledger.NotFinite && aggregate.WaitsForAll(q.cfg.Run.Aggregate.Policy):
+		// The round stays open, so that the corrected trainer repeats it.
+		q.failures.stopReason = replica.Failure(fmt.Sprintf("client %d, round %d: %s", u.client, u.seq, cmp.Or(u.trainerError, nonFiniteReason)))
+		return nil
+	case u.seq > clientState.Seq || (q.cfg.hasFixedDurations() || q.attendance.delaysWorker(host)) && clientState.Awaited && u.seq == clientState.Seq:
 		old := q.earlyUpdates[clientRound{u.client, u.seq}]
 		q.earlyUpdates[clientRound{u.client, u.seq}], buffered = u, true
 		if old != nil {

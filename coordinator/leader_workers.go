@@ -147,7 +147,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	}
 	returned := w.wasUnresponsive || l.sessions.isUnresponsive(w)
 	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.sessions.leaseClock.now, false, h.Step, h.Problem
-	w.isRestored = false
+	w.isRestored, w.hasJoined = false, true
 	w.nanosSinceJoin.Store(h.Joined)
 	if w.lacksFinalModel = h.LacksFinalModel; state.Problem != nil {
 		s.Frozen = state.Problem.FrozenDigest
@@ -160,11 +160,14 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	}
 	s.Time = l.toRunTimeLocked(time.Now())
 	w.lastReplyTime = s.Time
-	l.sessions.dropUnhostedClients(w, h)
+	l.attendance.recordHeartbeat(w, h, state.Ledger.Started())
+	l.sessions.dropUnhostedClients(w, h, l.failures.Aside)
 	w.clients = slices.DeleteFunc(w.clients, h.Covers)
 	for _, m := range h.Clients {
 		w.clients = append(w.clients, m.Client)
-		l.sessions.clientHosts.set(m.Client, w)
+		if l.sessions.clientHosts.set(m.Client, w); !h.Leaving {
+			delete(l.sessions.withdrawals, m.Client)
+		}
 		l.sessions.lastDownloadRoundByClient[m.Client] = m.Held
 		switch {
 		case l.groups != nil: // registerGroups registers the client's group
@@ -182,8 +185,11 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 		}
 		s.Clients = append(s.Clients, state.Note(m.Client))
 	}
-	if l.recordExhaustedClientsLocked(state, w, h); l.groups != nil {
-		s.Clients = l.groups.renewMemberLocked(state, w, h)
+	if l.recordWithdrawalsLocked(state, w, h); l.groups != nil {
+		s.Clients = l.groups.renewMemberLocked(state, h)
+	}
+	if l.endPauseIfDueLocked(state); l.attendance.delaysWorker(w) && state.Ledger.Stopped() == "" {
+		s.Clients = nil // a new process begins no round without them
 	}
 	if returned && !h.Leaving {
 		for _, client := range w.clients {
@@ -195,7 +201,9 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	}
 	n.rateLimiter.setClientCount(transport.Token(h.Worker), len(w.clients))
 	w.windowCountAtHeartbeat = state.Ledger.Mark()
-	s.Waiting, s.Task, s.Step = l.countMissingClientsLocked(state), l.tasks.assignedTask(w), l.sessions.fastestStepTime()
+	if s.Task, s.Step = l.tasks.assignedTask(w), l.sessions.fastestStepTime(); !state.Ledger.Started() {
+		s.Waiting = countMissingClients(l.decideProgressLocked(state))
+	}
 	return s
 }
 
@@ -248,7 +256,7 @@ func (l *leader[T]) checkOverdueRounds() {
 		clientState := s.Ledger.Standing(l.sessions.lastCheckedClient)
 		host := l.sessions.clientHosts.get(l.sessions.lastCheckedClient)
 		hasArrived := l.updateQueue.proposedRoundByClient[l.sessions.lastCheckedClient] == clientState.Seq
-		if !clientState.Awaited || hasArrived || host == nil || s.Ledger.Stopped() != "" {
+		if !clientState.Awaited || hasArrived || host == nil || s.Ledger.Stopped() != "" || l.attendance.isPaused() {
 			l.n.alarms.ClearHungAlarm(l.sessions.lastCheckedClient)
 			continue
 		}

@@ -43,8 +43,8 @@ func TestMinorityNeverCommits_Long(t *testing.T) {
 				}
 				l.end()
 				s, all := b.replayed()
-				b.balance(all, hosted)
-				b.alike(s)
+				b.checkConservation(all, hosted)
+				b.checkRecordsEqual(s)
 				if got := l.gaps() > 0; got != bySnapshot {
 					t.Errorf("entries are missing in a node's log: %v, want %v", got, bySnapshot)
 				}

@@ -77,6 +77,8 @@ type node[T vec.Float] struct {
 	monitor         *nodeMonitor
 	status          *statusReporter[T]
 	joinPolicy      *joinPolicy
+	modelCopier     *modelCopier
+	startTerm       uint64     // the newest raft term when this process started
 	interimResultMu sync.Mutex // serialises saveInterim; acquired before mu
 
 	alarms     *alarms.Board
@@ -137,9 +139,14 @@ func newNode[T vec.Float](cfg Config, p problem.Problem[T], cancel context.Cance
 		cfg: &n.cfg, log: n.log, counters: n.counters, alarms: n.alarms, statusView: &n.statusView,
 		isLeader: func() bool { return n.leader.Load() != nil }, peers: web.NewPeerPoller(cfg.Node, cfg.Keys.ClientTLS()),
 	}
+	n.modelCopier = &modelCopier{
+		dir: filepath.Join(cfg.Dir, "run"), log: n.log, requests: make(chan struct{}, 1),
+		mu: &n.mu, missing: map[record.SavedModel]bool{}, updateRecordLocked: n.updateFinalRecordLocked,
+	}
+	n.checkpointer.copier = n.modelCopier
 	n.status = &statusReporter[T]{
 		cfg: &n.cfg, log: n.log, counters: n.counters, alarms: n.alarms, monitor: n.monitor, statusView: &n.statusView,
-		findSessions: n.findSessions, saveInterim: n.saveInterim, raftStarted: n.raftStarted,
+		findSessions: n.findSessions, saveInterim: n.saveInterim, raftStarted: n.raftStarted, isCopyingModels: n.modelCopier.isBusy.Load,
 		mu: &n.mu, stateLocked: n.stateLocked, history: n.history,
 	}
 	n.joinPolicy = &joinPolicy{cfg: &n.cfg, statusView: &n.statusView}
@@ -206,12 +213,6 @@ func (n *node[T]) openStorage() (err error) {
 		if n.runRecord, err = n.openRecord(); err != nil {
 			return err
 		}
-		ledgerDir := filepath.Join(n.cfg.Dir, "ledger")
-		if _, statErr := os.Stat(ledgerDir); n.cfg.RecordFrames || statErr == nil { // continue an existing recording, to avoid a gap
-			if n.logRecorder, err = replay.OpenRecorder(ledgerDir); err != nil {
-				return err
-			}
-		}
 	}
 	s, err := n.newState(&replaySink{journalSink: journalSink{n.runRecord, n.history}})
 	if err != nil {
@@ -219,7 +220,17 @@ func (n *node[T]) openStorage() (err error) {
 	}
 	n.setStateLocked(s)
 	n.quorum, err = quorum.Open(n.quorumConfig())
-	n.monitor.quorum, n.status.quorum = n.quorum, n.quorum
+	if n.monitor.quorum, n.status.quorum, n.modelCopier.quorum = n.quorum, n.quorum, n.quorum; err != nil || n.cfg.Dir == "" {
+		return err
+	}
+	ledgerDir := filepath.Join(n.cfg.Dir, "ledger")
+	_, statErr := os.Stat(ledgerDir)
+	if n.quorum.HasDiscardedLog() {
+		err = os.RemoveAll(ledgerDir)
+	}
+	if err == nil && (n.cfg.RecordFrames || statErr == nil) { // continue an existing recording, to avoid a gap
+		n.logRecorder, err = replay.OpenRecorder(ledgerDir)
+	}
 	return err
 }
 
@@ -240,6 +251,7 @@ func (n *node[T]) quorumConfig() quorum.Config {
 	return quorum.Config{
 		Node: c.Node, Members: c.Members, Dir: c.Dir, Run: c.Run.Name, Network: c.Raft, Keys: c.Keys, Timeouts: c.Timeouts, Log: n.log,
 		Formats: logFormats, ErrSnapshotFormat: replica.ErrFormat, Fail: n.cancelWithError,
+		Answer: n.modelCopier.answerRequest, IsObsolete: c.isUnstartedOtherRun,
 		Trailing: c.trailingEntries, Segment: c.segmentBytes, Disk: c.diskWriteHook, Clock: c.wallClock,
 	}
 }
@@ -279,14 +291,16 @@ func (n *node[T]) serve(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	if n.logRecorder != nil {
+	if n.startTerm = n.quorum.ReadStoredTerm(); n.logRecorder != nil {
 		n.logRecorder.Format = n.quorum.Format()
 	}
 	start := func() error { return n.recoverPanic(func() error { return n.quorum.Start(n) }) }
 	if err := n.status.runStartupStep("is reading its snapshot", start); err != nil {
 		return cmp.Or(shutdownError(ctx), err) // raft's own error does not say why the snapshot was refused
 	}
-	close(n.raftStarted)
+	if close(n.raftStarted); n.cfg.receiveStatus != nil {
+		n.cfg.receiveStatus(n.status)
+	}
 	select {
 	case <-n.runFinished:
 		n.log.Warn("the run of this folder is over; to begin another, give it a name or --dir of its own",
@@ -299,6 +313,7 @@ func (n *node[T]) serve(ctx context.Context) error {
 	wg.Go(func() { n.serveDownloads(inner) })
 	wg.Go(func() { n.snapshots.runLoop(inner, n.quorum.Snapshot) })
 	wg.Go(func() { n.digester.runLoop(inner) })
+	wg.Go(func() { n.modelCopier.runLoop(inner) })
 	wg.Go(func() { n.runNoiseLoop(inner) })
 	wg.Go(func() { n.watchLeadership(inner) })
 	wg.Go(func() { n.monitor.watchClockJumps(inner) })
@@ -315,6 +330,7 @@ func (n *node[T]) serve(ctx context.Context) error {
 		return shutdownError(ctx)
 	case <-n.runFinished:
 	}
+	n.modelCopier.copyMissing(ctx) // while the other nodes still run
 	stopped, level := n.statusView.Load().run.Stopped, zap.InfoLevel
 	if replica.Failed(stopped) != "" {
 		level = zap.ErrorLevel

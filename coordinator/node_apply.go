@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/coordinator/quorum"
+	"weir/ledger"
 	"weir/replica"
 	"weir/report"
 )
@@ -24,6 +25,9 @@ func (n *node[T]) Apply(l *raft.Log) any {
 	defer n.mu.Unlock()
 	n.awaitVectorReadersLocked()
 	before := n.snapshots.readProgressLocked()
+	if replica.Failed(n.state.Ledger.Stopped()) == "" { // this entry may be the failure
+		n.state.Interruption.Term = l.Term
+	}
 	if lead := n.leader.Load(); n.fatalErr == nil {
 		if err := n.recoverPanic(func() error {
 			return forEachBatchEntry(l, lead != nil && lead.proposer.consumeOwnBatch(l), n.applyEntryLocked)
@@ -48,6 +52,9 @@ func (n *node[T]) applyEntryLocked(entry replica.Logged) error {
 	err := n.state.ApplyLogged(entry, func(e *replica.Effect) error {
 		if n.state.Time != before || !wasStarted {
 			n.stateUpdatedAt = time.Now().Add(-time.Duration(max(0, now-n.state.Time))) // run time also advances during an election
+		}
+		if e.Command.Kind == ledger.Start { // the leader's clock has stood still until now
+			n.stateUpdatedAt = time.Now()
 		}
 		return n.handleEffectLocked(e)
 	})
@@ -137,15 +144,27 @@ func (n *node[T]) forwardClockSamples(samples []quorum.PeerReply) {
 // finishRunLocked writes the final record and report, unless the run is about to be resumed.
 func (n *node[T]) finishRunLocked() error {
 	n.publishStatusLocked()
-	if n.state.ResumeIsDue() {
+	if n.state.ResumeIsDue(n.startTerm) {
 		return nil
 	}
 	defer n.finishOnce.Do(func() { close(n.runFinished) })
 	if n.runRecord == nil {
 		return nil
 	}
-	_, err := report.Finish(n.runRecord, n.state.SummaryWithSites(n.cfg.Workers), n.state.Final())
+	summary := n.state.SummaryWithSites(n.cfg.Workers)
+	summary.Warnings = append(summary.Warnings, n.modelCopier.listWarningsLocked()...)
+	_, err := report.Finish(n.runRecord, summary, n.state.Final())
 	return err
+}
+
+// updateFinalRecordLocked writes the record of a finished run again, after it has gained models.
+func (n *node[T]) updateFinalRecordLocked() {
+	if !n.state.Finished || n.fatalErr != nil {
+		return
+	}
+	if err := n.finishRunLocked(); err != nil {
+		n.failFatallyLocked(err)
+	}
 }
 
 // signalGenesisLocked unblocks the goroutines that are waiting for the run's id.

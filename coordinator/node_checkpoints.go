@@ -1,8 +1,10 @@
 package coordinator
 
 import (
+	"os"
 	"slices"
 
+	"weir/config"
 	"weir/ledger"
 	"weir/record"
 	"weir/replica"
@@ -16,6 +18,7 @@ import (
 type modelCheckpointer[T vec.Float] struct {
 	nextBestModelCandidates, laterBestModelCandidates []*ledger.Version[T] // retained with Model.Hold
 	bestVersionPlusOne                                uint64               // 1 + the best version saved in the record; 0 if there is none
+	copier                                            *modelCopier
 }
 
 // maxLaterBestModelCandidates is the number of versions retained behind the version being
@@ -23,22 +26,48 @@ type modelCheckpointer[T vec.Float] struct {
 // more by then.
 const maxLaterBestModelCandidates = 2
 
-// reset resets the checkpointer for a new or restored state. It deletes a saved best model that was
-// superseded while this node was down. The argument rec is nil if the node has no record.
-func (k *modelCheckpointer[T]) reset(rec *record.Run, s *replica.State[T]) error {
-	*k = modelCheckpointer[T]{}
+// reset resets the checkpointer for a restored state, and asks for the models that the record lacks. The
+// argument rec is nil if the node has no record.
+func (k *modelCheckpointer[T]) reset(rec *record.Run, s *replica.State[T], settings config.Checkpoint) error {
+	if *k = (modelCheckpointer[T]{copier: k.copier}); rec == nil {
+		return nil
+	}
+	every := uint64(settings.Every.Versions)
+	for m := (record.SavedModel{Version: every}); every > 0 && m.Version <= s.Ledger.Version(); m.Version += every {
+		if _, err := os.Stat(m.Path(rec.Dir)); err != nil {
+			k.copier.requireLocked(m)
+		}
+	}
+	if settings.Best != "" && s.Journal.AwaitsNewest() {
+		k.retainCandidate(s.Model, s.Model.Newest())
+	}
+	return k.saveBest(rec, s, nil)
+}
+
+// saveBest makes the record's best model that of the state, or asks the other nodes for it.
+func (k *modelCheckpointer[T]) saveBest(rec *record.Run, s *replica.State[T], versions versionStore[T]) (err error) {
 	best, ok := s.Best()
-	if rec == nil || !ok {
+	if !ok || k.bestVersionPlusOne == best.Version+1 {
 		return nil
 	}
 	k.bestVersionPlusOne = best.Version + 1
-	if s.Journal.AwaitsNewest() {
-		k.retainCandidate(s.Model, s.Model.Newest())
-	}
-	if kept := rec.Best(); kept == nil || kept.Version >= best.Version { // replaying the log will reach the saved version
+	k.copier.forgetBestLocked()
+	held := slices.Concat(k.nextBestModelCandidates, k.laterBestModelCandidates, []*ledger.Version[T]{s.Model.Newest()})
+	i := slices.IndexFunc(held, func(v *ledger.Version[T]) bool { return v.Number == best.Version })
+	switch kept := rec.Best(); {
+	case kept != nil && (kept.Version > best.Version || kept.Version == best.Version && i < 0): // the node is replaying its log
 		return nil
+	case i < 0:
+		k.copier.requireLocked(record.SavedModel{Version: best.Version, IsBest: true})
+		return rec.Forget()
 	}
-	return rec.Forget()
+	x := held[i].X
+	if x == nil { // the version is in a file
+		if x, err = versions.readParameters(held[i]); err != nil {
+			return err
+		}
+	}
+	return rec.Keep(s.Saved(x), best)
 }
 
 // saveCheckpoints saves the checkpoints that an applied entry makes due. The argument keepBest says
@@ -63,23 +92,7 @@ func (k *modelCheckpointer[T]) saveCheckpoints(
 	if e.Kind != replica.EvaluationEntry {
 		return nil
 	}
-	var err error
-	if best, ok := s.Best(); ok && k.bestVersionPlusOne != best.Version+1 {
-		k.bestVersionPlusOne = best.Version + 1
-		held := slices.Concat(k.nextBestModelCandidates, k.laterBestModelCandidates)
-		i := slices.IndexFunc(held, func(v *ledger.Version[T]) bool { return v.Number == best.Version })
-		if i >= 0 {
-			x := held[i].X
-			if x == nil { // the version is in a file
-				x, err = versions.readParameters(held[i])
-			}
-			if err == nil {
-				err = rec.Keep(s.Saved(x), best)
-			}
-		} else { // this node no longer has that version; the leader saves it
-			err = rec.Forget()
-		}
-	}
+	err := k.saveBest(rec, s, versions)
 	k.releaseCandidates(s.Model, e.Evaluated)
 	return err
 }

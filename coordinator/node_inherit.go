@@ -4,11 +4,15 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
 
+	"github.com/hashicorp/raft"
+
 	"weir/config"
 	"weir/internal/atomicfile"
+	"weir/protocol"
 	"weir/record"
 	"weir/replica"
 )
@@ -80,4 +84,35 @@ func (n *node[T]) prepareRestart(exitErr error) error {
 		}
 	}
 	return restart
+}
+
+// isUnstartedOtherRun reports whether a log belongs to a run with another config than the written one, and no
+// client has registered in it. Such a run has nothing to lose.
+func (c *Config) isUnstartedOtherRun(log iter.Seq[*raft.Log]) bool {
+	if c.Written == nil || c.Resume {
+		return false
+	}
+	var genesis *replica.Genesis
+	errIsKept := errors.New("the run has begun, or has this config")
+	for batch := range log {
+		if forEachBatchEntry(batch, false, func(entry replica.Logged) error {
+			kind, body, err := replica.OpenEntry(entry.Bytes)
+			switch {
+			case kind == replica.CommandEntry:
+				return errIsKept
+			case kind != replica.GenesisEntry || genesis != nil:
+				return err
+			}
+			if genesis = new(replica.Genesis); protocol.Decode(body, genesis) != nil || !genesis.Rules.IsSupported() {
+				return errIsKept
+			}
+			if _, disagreement := c.Written.Inherit(genesis.Config, genesis.Rules); disagreement == nil {
+				return errIsKept
+			}
+			return nil
+		}) != nil {
+			return false
+		}
+	}
+	return genesis != nil
 }

@@ -74,9 +74,11 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		proposer:        newBatchProposer(n.quorum.Propose),
 	}
 	l.sessions = newSessionTable(&n.cfg, n.log)
+	l.attendance, l.waits = newAttendance(&n.cfg, l.sessions), waitReporter{log: n.log}
 	if n.cfg.Run.Aggregate.Secure {
 		l.groups = &groupTable[T]{
 			cfg: &n.cfg, log: n.log, alarms: n.alarms, rateLimiter: n.rateLimiter, sessions: l.sessions, failures: &l.failures,
+			attendance:      l.attendance,
 			clientsToNotify: l.clientsToNotify, members: map[uint32]*groupMember{}, heldBases: map[uint32]*ledger.Version[T]{},
 		}
 	}
@@ -104,7 +106,7 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 	}
 	l.updateQueue = &updateQueue[T]{
 		cfg: &n.cfg, log: n.log, counters: n.counters, alarms: n.alarms, rateLimiter: n.rateLimiter, spiller: n.spiller,
-		sessions: l.sessions, proposer: l.proposer, loop: l, modelBytes: n.modelBytes,
+		sessions: l.sessions, proposer: l.proposer, loop: l, modelBytes: n.modelBytes, attendance: l.attendance, failures: &l.failures,
 		mu: &n.mu, signedVersionLocked: n.signedVersionLocked, maySumLocked: func() bool { return n.hasMemoryForSums },
 		recordsFrames: n.logRecorder != nil, bufferQuota: newBufferQuota(n.modelBytes()), earlyUpdates: map[clientRound]*update{},
 		proposedRoundByClient: map[uint32]uint64{}, assignmentLatencyNanos: map[uint32]int64{},
@@ -163,9 +165,7 @@ func (n *node[T]) listSilentNodes() string {
 	return strings.Join(silent, " ")
 }
 
-// needsFinalEvaluationLocked reports whether the run has stopped and a worker still has to evaluate
-// the final model. A finished run has written its rows, so a later leader cannot see that evaluation.
+// needsFinalEvaluationLocked reports whether a worker still has to evaluate the final model.
 func (n *node[T]) needsFinalEvaluationLocked() bool {
-	return n.leader.Load() != nil && n.problem == nil && n.state.Ledger.Stopped() != "" && !n.state.Finished &&
-		!n.evalQueue.isEvaluatedLocked(n.state.Model.Newest().Number)
+	return n.leader.Load() != nil && n.problem == nil && n.state.NeedsFinalEvaluation(n.evalQueue.isEvaluatedLocked(n.state.Ledger.Version()))
 }

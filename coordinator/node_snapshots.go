@@ -63,6 +63,7 @@ func (n *node[T]) Snapshot() (raft.FSMSnapshot, error) {
 		if f.recordFiles, err = n.runRecord.Freeze(); err != nil {
 			return nil, err
 		}
+		f.header.Tables = f.recordFiles.Names
 	}
 	n.vectorReaders.count++
 	n.vectorReaders.snapshotTakenAt = time.Now()
@@ -115,7 +116,7 @@ func (f *fsmSnapshot[T]) write(out io.Writer) error {
 	if f.recordFiles == nil {
 		return nil
 	}
-	for _, rows := range []io.Reader{f.recordFiles.Versions, f.recordFiles.Updates} {
+	for _, rows := range f.recordFiles.Tables {
 		if err := writeCompressedSection(out, func(w io.Writer) error { _, err := io.Copy(w, rows); return err }); err != nil {
 			return err
 		}
@@ -226,11 +227,11 @@ func (n *node[T]) Restore(snapshot io.ReadCloser) error {
 	return nil
 }
 
-func (n *node[T]) restoreRecordLocked(present bool, in io.Reader) error {
-	if n.runRecord == nil || !present {
+func (n *node[T]) restoreRecordLocked(head *replica.Snapshot, in io.Reader) error {
+	if n.runRecord == nil || !head.Rows {
 		return nil
 	}
-	rec, err := n.runRecord.Replace(newCompressedSectionReader(in), func() io.Reader { return newCompressedSectionReader(in) })
+	rec, err := n.runRecord.Replace(head.Tables, func() io.Reader { return newCompressedSectionReader(in) })
 	if err != nil {
 		return fmt.Errorf("coordinator: restoring the record: %w", err)
 	}
@@ -271,7 +272,7 @@ func (n *node[T]) restoreStateLocked(head *replica.Snapshot, in io.Reader) error
 	if head.Opening != nil {
 		err = n.planResourcesLocked(s.Dim())
 	}
-	if err := errors.Join(err, n.restoreRecordLocked(head.Rows, in)); err != nil {
+	if err := errors.Join(err, n.restoreRecordLocked(head, in)); err != nil {
 		return err
 	}
 	if s.Genesis != nil {
@@ -281,7 +282,7 @@ func (n *node[T]) restoreStateLocked(head *replica.Snapshot, in io.Reader) error
 	}
 	err = s.Journal.Record(n.newJournalSink())
 	n.setStateLocked(s)
-	err = errors.Join(err, n.checkpointer.reset(n.runRecord, n.state))
+	err = errors.Join(err, n.checkpointer.reset(n.runRecord, n.state, n.cfg.Run.Checkpoint))
 	if s.Genesis != nil {
 		n.signalGenesisLocked()
 	}

@@ -29,17 +29,18 @@ import (
 
 // statusReporter implements web.Node. It is safe for concurrent use.
 type statusReporter[T vec.Float] struct {
-	cfg          *Config
-	log          *zap.Logger
-	counters     *counters
-	alarms       *alarms.Board
-	monitor      *nodeMonitor
-	statusView   *atomic.Pointer[statusView]
-	findSessions func() *sessionTable // nil unless this node is the leader
-	saveInterim  func() error
-	raftStarted  <-chan struct{}
-	quorum       *quorum.Server // set before raft starts
-	startupStep  atomic.Value   // a string that describes the current startup step
+	cfg             *Config
+	log             *zap.Logger
+	counters        *counters
+	alarms          *alarms.Board
+	monitor         *nodeMonitor
+	statusView      *atomic.Pointer[statusView]
+	findSessions    func() *sessionTable // nil unless this node is the leader
+	saveInterim     func() error
+	isCopyingModels func() bool
+	raftStarted     <-chan struct{}
+	quorum          *quorum.Server // set before raft starts
+	startupStep     atomic.Value   // a string that describes the current startup step
 
 	mu          *sync.Mutex // node.mu, which guards the fields below
 	stateLocked func() *replica.State[T]
@@ -53,6 +54,7 @@ func (p *statusReporter[T]) SaveInterim() error { return p.saveInterim() }
 func (p *statusReporter[T]) Status(ctx context.Context) web.Status {
 	s := p.runStatus()
 	s.Clients = p.clientStatuses()
+	s.SetWait(s.Wait)
 	p.mu.Lock()
 	s.IsEmulated = p.stateLocked().HasEmulatedClients()
 	p.mu.Unlock()
@@ -99,7 +101,7 @@ func (p *statusReporter[T]) runStatus() web.Status {
 		s.Metrics[m.Name] = m.Value
 	}
 	sessions := p.findSessions()
-	if sessions != nil && !v.started {
+	if s.Wait = sessions.readView().wait; sessions != nil && !v.started {
 		s.Waiting = int(sessions.missingClientCount.Load())
 	}
 	if s.Awaits = p.alarms.BlockingClients(); s.Waiting > 0 {
@@ -112,8 +114,11 @@ func (p *statusReporter[T]) runStatus() web.Status {
 func (p *statusReporter[T]) nodeStatus() web.NodeStatus {
 	q, s := p.quorum.Status(), p.statusView.Load().node
 	s.ID, s.Role, s.PID, s.Build = p.cfg.Node, roleName(&q), os.Getpid(), build.Version()
+	if s.Role == web.RoleFollower && p.isCopyingModels() { // the manual allows the loss of a further folder only without learners
+		s.Role = web.RoleLearner
+	}
 	s.Term, s.Applied, s.Sync, s.Election = q.Term, q.Applied, milliseconds(q.Sync), milliseconds(q.Election)
-	s.Load = p.monitor.measureOwnLoad()
+	s.Load, s.Finished = p.monitor.measureOwnLoad(), s.Finished && !p.isCopyingModels()
 	for _, m := range p.cfg.Members {
 		if m.ID == s.ID {
 			s.Raft, s.HTTP = m.Raft, p.cfg.memberURL(m)
@@ -175,6 +180,9 @@ func (p *statusReporter[T]) clientStatusLocked(id uint32) web.ClientStatus {
 	contributor := state.FindContributor(id)
 	clientState, k := state.Ledger.Standing(contributor), state.Clients[contributor]
 	s := web.ClientStatus{ID: id, State: clientStateName(clientState), Updates: clientState.Committed, LastLoss: math.NaN()}
+	if s.Standing = state.FindStanding(contributor); s.Standing == replica.Finished {
+		s.State = web.Finished
+	}
 	if s.Staleness = k.Staleness; clientState.Awaited {
 		s.Staleness = state.Ledger.Version() - k.Base
 	}
@@ -185,7 +193,7 @@ func (p *statusReporter[T]) clientStatusLocked(id uint32) web.ClientStatus {
 		s.Blocked = float64(k.Blocked) / float64(wanted)
 	}
 	if sessions := p.findSessions(); sessions != nil {
-		if host := sessions.clientHosts.get(id); host != nil {
+		if host := sessions.findShownHost(id); host != nil {
 			s.SetWorker(host.name, state.Ledger.Started())
 		}
 	}
@@ -211,7 +219,7 @@ func (p *statusReporter[T]) Report() web.Report {
 		return r
 	}
 	run := p.runStatus()
-	r.Time, r.Done, r.Waiting, r.Awaits, r.Workers = run.Time, run.Done, run.Waiting, run.Awaits, p.workerStatuses()
+	r.Time, r.Done, r.Waiting, r.Awaits, r.Wait, r.Workers = run.Time, run.Done, run.Waiting, run.Awaits, run.Wait, p.workerStatuses()
 	return r
 }
 
@@ -228,7 +236,7 @@ func (p *statusReporter[T]) workerStatuses() (all []web.WorkerStatus) {
 	p.mu.Unlock()
 	indexByName := map[string]int{}
 	for client := range uint32(p.cfg.Run.Clients.Capacity()) {
-		w := sessions.clientHosts.get(client)
+		w := sessions.findShownHost(client)
 		if w == nil {
 			continue
 		}
@@ -244,7 +252,7 @@ func (p *statusReporter[T]) workerStatuses() (all []web.WorkerStatus) {
 	for _, name := range slices.Sorted(maps.Keys(holders)) {
 		if _, listed := indexByName[name]; !listed {
 			indexByName[name] = len(all)
-			all = append(all, web.WorkerStatus{ID: name, Process: protocol.Place(holders[name]), Gone: true})
+			all = append(all, web.WorkerStatus{ID: name, Process: protocol.Place(holders[name]), Gone: sessions.readView().workers[name] == nil})
 		}
 	}
 	for _, w := range totals {
@@ -331,7 +339,9 @@ func (p *statusReporter[T]) MetricValues() web.MetricValues {
 	}
 	m.Run, m.Node, m.Clients = p.runStatus(), p.nodeStatus(), map[string]int{}
 	_, m.HidesSizes = p.cfg.Run.Privacy.Client()
-	for _, c := range p.clientStatuses() {
+	shown := web.Status{Clients: p.clientStatuses()}
+	shown.SetWait(m.Run.Wait)
+	for _, c := range shown.Clients {
 		m.Clients[c.State]++
 	}
 	if p.cfg.Keys != nil {

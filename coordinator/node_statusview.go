@@ -51,7 +51,7 @@ func (n *node[T]) publishStatusLocked() {
 	}
 	s.run = web.Status{
 		Version: l.Version(), Stopped: l.Stopped(), Model: n.state.Received(), Window: l.Gathered(), Updates: n.state.Counts(),
-		BytesUp: j.BytesUp, BytesDown: j.BytesDown, TrainLoss: math.NaN(), Staleness: math.NaN(), Stall: n.state.Stall(),
+		BytesUp: j.BytesUp, BytesDown: j.BytesDown, TrainLoss: math.NaN(), Staleness: math.NaN(),
 	}
 	if row := j.Newest(); row != nil && row.Version > 0 {
 		s.run.TrainLoss, s.run.Staleness = row.TrainLoss, row.StalenessMean

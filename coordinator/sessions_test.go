@@ -45,7 +45,7 @@ func TestWorkerRunsTwice(t *testing.T) {
 		}
 		l.end()
 		_, all := b.replayed()
-		b.balance(all, hosted)
+		b.checkConservation(all, hosted)
 	})
 }
 
@@ -91,7 +91,7 @@ func TestWorkersKnowWhatNodesHaveLost(t *testing.T) {
 		l.startWorker(again, hosted[again]...)
 		time.Sleep(5 * time.Second)
 		l.kill(id)
-		l.putBack(id, backup)
+		l.restoreFolder(id, backup)
 		l.startNode(id)
 		if err := <-l.nodes[id].done; err == nil || !strings.Contains(err.Error(), "are lost: worker") {
 			t.Errorf("the node ends with %v", err)
@@ -107,7 +107,7 @@ func TestWorkersKnowWhatNodesHaveLost(t *testing.T) {
 		l.startWorker(away, hosted[away]...)
 		l.end()
 		s, all := b.replayed()
-		b.alike(s)
+		b.checkRecordsEqual(s)
 		clients := map[uint32]bool{}
 		for _, a := range all[len(all)/2:] {
 			clients[a.client] = true

@@ -141,7 +141,7 @@ func TestALeaderWhoseDiskHangs(t *testing.T) {
 		delete(l.nodes, leader)
 		l.end()
 		_, all := b.replayed()
-		b.balance(all, hosted)
+		b.checkConservation(all, hosted)
 		time.Sleep(2 * time.Minute) // the node that nobody waited for ends with its write
 	})
 }

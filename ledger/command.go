@@ -29,10 +29,14 @@ const (
 const (
 	StoppedByBudget  = "budget"   // the clients have used their privacy budgets
 	StoppedByScripts = "finished" // their programs have reached their last steps
+	StoppedByClients = "clients"  // too few are left for a buffer that must not shrink, or for aggregate.separation
 )
 
-// The reasons of a Leave that is no absence. They affect only the record.
+// The reasons of a Leave; a lost client has none. The ledger treats all alike.
 const (
+	LeftStopped = "stopped" // the client's worker has shut down
+	// LeftExcluded is followed by the worker's process if the client has sent oversized updates.
+	LeftExcluded  = "excluded "
 	LeftExhausted = "exhausted" // the client has finished its script, or used its privacy budget
 	// LeftWithMember is followed by the name of a site whose script has ended its group's training,
 	// although another member had steps left.

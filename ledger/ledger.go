@@ -156,13 +156,8 @@ func (l *Ledger) commitAndAssign(d *Decision, c Command) {
 	if l.sealState == sealedWhenFull || l.sealState == sealedAtDeadline {
 		return
 	}
-	isFull := d.Commit == nil && len(l.windowUpdates) > 0
-	if l.autoWindow != nil {
-		isFull = isFull && l.autoWindow.isFull(len(l.windowUpdates), l.activeClientCount, l.countSlots())
-	} else {
-		isFull = isFull && l.policy.Full(len(l.windowUpdates), l.activeClientCount)
-	}
-	if isFull && !l.extendFullWindow(c.Time) {
+	// A window that a Flush has sealed is not full.
+	if d.Commit == nil && (l.sealState == committingSealed || l.isWindowFull() && !l.extendFullWindow(c.Time)) {
 		if l.trySealWindow(sealedWhenFull, c.Time) {
 			return
 		}
@@ -183,6 +178,14 @@ func (l *Ledger) commitAndAssign(d *Decision, c Command) {
 	if l.stopReason == "" && (!l.isRoundOpen() || joinsOpenRound) {
 		l.assignRounds(d, c.Time)
 	}
+}
+
+func (l *Ledger) isWindowFull() bool {
+	n := len(l.windowUpdates)
+	if l.autoWindow != nil {
+		return n > 0 && l.autoWindow.isFull(n, l.activeClientCount, l.countSlots())
+	}
+	return n > 0 && l.policy.Full(n, l.activeClientCount)
 }
 
 // checkStopTarget records an evaluation, and stops the run if the moving average reaches the

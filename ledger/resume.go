@@ -15,3 +15,26 @@ func (l *Ledger) Resume(stop Bounds, now int64) *Decision {
 	}
 	return &l.decision
 }
+
+// ResumeAfterFailure is Resume for a run that the error of a program has stopped.
+func (l *Ledger) ResumeAfterFailure(stop Bounds, now int64) *Decision {
+	l.decision = Decision{Assign: l.decision.Assign[:0], Cancel: l.decision.Cancel[:0]}
+	// No snapshot has the seal. A window that is not full is sealed again by its Tick or Flush.
+	l.config.Stop, l.stopReason, l.sealState = stop, "", unsealed
+	if !l.started || l.isWindowFull() && l.trySealWindow(sealedWhenFull, now) {
+		return &l.decision
+	}
+	if l.synchronous && len(l.windowUpdates) == 0 { // the clients that have failed join the open round again
+		l.windowOpenTime = now
+	}
+	if l.cancelStaleRounds(&l.decision); !l.synchronous || len(l.windowUpdates) == 0 {
+		l.assignRounds(&l.decision, now)
+	}
+	return &l.decision
+}
+
+// ReplaceStopReason changes why a stopped run has stopped.
+func (l *Ledger) ReplaceStopReason(why string) *Decision {
+	l.stopReason, l.decision = why, Decision{Stopped: why}
+	return &l.decision
+}

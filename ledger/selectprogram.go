@@ -41,7 +41,7 @@ func (l *Ledger) IsSelectionStalled() bool {
 }
 
 func (l *Ledger) expectsProgress() bool {
-	return len(l.inFlightRounds) > len(l.freeInFlightIndices) || l.WillCommitByTime()
+	return l.HasOpenRounds() || l.WillCommitByTime()
 }
 
 // SelectionsAnswered returns how many answers of the selection program the ledger has taken.

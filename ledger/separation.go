@@ -53,7 +53,7 @@ func (l *Ledger) rotateRestingClients() {
 // can be made, because every present client rests or is in the open window. It is 0 while any
 // client trains.
 func (l *Ledger) ClientsNeededForSeparation() int {
-	if len(l.separation.resting) == 0 || len(l.inFlightRounds) > len(l.freeInFlightIndices) || l.stopReason != "" || l.Sealed() {
+	if len(l.separation.resting) == 0 || l.HasOpenRounds() || l.stopReason != "" || l.Sealed() {
 		return 0
 	}
 	return max(0, max(1, aggregate.Quota(l.policy))-len(l.windowUpdates))

@@ -65,6 +65,9 @@ func (l *Ledger) Standing(id uint32) Standing {
 // Gathered returns the number of updates in the open window.
 func (l *Ledger) Gathered() int { return len(l.windowUpdates) }
 
+// HasOpenRounds reports whether the update of any round is awaited.
+func (l *Ledger) HasOpenRounds() bool { return len(l.inFlightRounds) > len(l.freeInFlightIndices) }
+
 // CanAdvanceByTime reports whether the passing of time alone will commit a version or stop the run.
 // Due does not tell: the deadline of an empty window expires again and again, without effect.
 func (l *Ledger) CanAdvanceByTime() bool {

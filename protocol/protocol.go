@@ -32,6 +32,9 @@ const (
 	BarredFor   = Lease / 2         // ban for exceeding a rate limit; shorter than the lease, in case of a mistake
 	ResendAfter = 2 * second        // retransmission timeout for unacknowledged frames
 	Stalled     = 20 * second       // a download without progress for this long fails
+
+	// RestartTimeout is how long a restarted run waits for further workers after one has returned.
+	RestartTimeout = 60 * second
 )
 
 // Limits of the protocol.
@@ -99,6 +102,12 @@ type Hello struct {
 	// Exhausted lists the clients in [From, Until) that have left because their privacy budget is used up,
 	// or because their scripts have reached their last steps.
 	Exhausted []uint32 `json:",omitzero"`
+	// Excluded lists the clients in [From, Until) that have left because their rounds keep failing.
+	Excluded []uint32 `json:",omitzero"`
+	// IsNew is set until a leader has sent this process the state of a client.
+	IsNew bool `json:",omitzero"`
+	// IsDraining is set while the worker finishes its rounds in order to shut down.
+	IsDraining bool `json:",omitzero"`
 	// LacksFinalModel asks the nodes not to exit before this worker has the run's final model.
 	LacksFinalModel bool `json:",omitzero"`
 	// Table asks for the run's schema (Sync.Schema), and does not register the worker.

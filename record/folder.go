@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -59,7 +58,7 @@ func Begin(dir string, config []byte) error {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return fmt.Errorf("creating the run folder: %w", err)
 	}
-	for _, name := range []string{ConfigFile, versionsFile, updatesFile, clientsFile, summaryFile, modelFile, modelsFolder, ReportFile} {
+	for _, name := range slices.Concat([]string{ConfigFile}, tableFiles, []string{summaryFile, modelFile, modelsFolder, ReportFile}) {
 		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%s: %w (%s): choose another with --out, or resume an interrupted run with --resume %s", dir,
 				ErrHoldsRun, name, dir)
@@ -100,7 +99,7 @@ func (r *Run) Abandon() error {
 // removeCreatedFiles removes the files that Create made in dir.
 func removeCreatedFiles(dir string) error {
 	var all error
-	for _, name := range []string{versionsFile, updatesFile, clientsFile, ConfigFile} {
+	for _, name := range append(slices.Clone(tableFiles), ConfigFile) {
 		if err := os.Remove(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
 			all = errors.Join(all, err)
 		}
@@ -318,83 +317,4 @@ func (r *Run) Close() error {
 		err = errors.Join(err, r.clientsTable.close())
 	}
 	return err
-}
-
-// Frozen is a snapshot of a run's rows. It can be read while the run keeps writing.
-type Frozen struct {
-	Versions, Updates io.Reader
-	files             []*os.File
-}
-
-// Freeze returns a snapshot of the rows that have been recorded so far.
-func (r *Run) Freeze() (*Frozen, error) {
-	if err := r.Flush(); err != nil {
-		return nil, err
-	}
-	f := new(Frozen)
-	for _, t := range []struct {
-		table *csvTable
-		to    *io.Reader
-	}{{r.versionsTable, &f.Versions}, {r.updatesTable, &f.Updates}} {
-		file, err := os.Open(t.table.path)
-		if err != nil {
-			f.Close()
-			return nil, err
-		}
-		f.files = append(f.files, file)
-		info, err := file.Stat()
-		if err != nil {
-			f.Close()
-			return nil, err
-		}
-		*t.to = io.NewSectionReader(file, 0, info.Size())
-	}
-	return f, nil
-}
-
-// Close closes the files.
-func (f *Frozen) Close() {
-	for _, file := range f.files {
-		file.Close()
-	}
-}
-
-// Replace overwrites versions.csv and then updates.csv with the given contents. It closes r, and
-// returns a Run that appends to the new files.
-func (r *Run) Replace(versions io.Reader, updates func() io.Reader) (*Run, error) {
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	put := func(name string, rows io.Reader) error {
-		return atomicfile.Write(filepath.Join(r.Dir, name), func(w io.Writer) error {
-			_, err := io.Copy(w, rows)
-			return err
-		})
-	}
-	if err := put(versionsFile, versions); err != nil {
-		return nil, err
-	}
-	if err := put(updatesFile, updates()); err != nil {
-		return nil, err
-	}
-	return Reopen(r.Dir)
-}
-
-// Move moves the record of a finished run from a node's folder to the run folder. The summary,
-// which marks the run as finished, is moved last. The config stays behind, so that the node can
-// rebuild its record if this process is killed during the move.
-func Move(from, to string) error {
-	if err := moveFiles(filepath.Join(from, modelsFolder), filepath.Join(to, modelsFolder), true); err != nil {
-		return fmt.Errorf("moving a run's record: %w", err)
-	}
-	for _, name := range []string{versionsFile, updatesFile, clientsFile, sitesFile, modelFile, summaryFile} {
-		err := os.Rename(filepath.Join(from, name), filepath.Join(to, name))
-		if err == nil && name == modelFile && hasModelConfig(from) {
-			err = ExtractModelConfig(to)
-		}
-		if err != nil && (name != clientsFile && name != sitesFile || !errors.Is(err, fs.ErrNotExist)) {
-			return fmt.Errorf("moving a run's record: %w", err)
-		}
-	}
-	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"weir/internal/atomicfile"
 )
@@ -14,18 +15,30 @@ import (
 // run appends to into each node's record folder. The final model and the model checkpoints stay in
 // dir, so that none is lost if the resumed run fails.
 func Unfinish(dir string, records []string) error {
-	appendedFiles := []string{versionsFile, updatesFile, clientsFile, filepath.Join(modelsFolder, bestModelName+".safetensors")}
+	appendedFiles := append(slices.Clone(tableFiles), SavedModel{IsBest: true}.Path(""))
 	for _, to := range records {
 		for _, name := range append([]string{ConfigFile}, appendedFiles...) {
 			if err := copyFile(filepath.Join(dir, name), filepath.Join(to, name)); err != nil {
 				return err
 			}
 		}
-		if err := removeFiles(to, summaryFile, ReportFile); err != nil {
+		if err := errors.Join(linkModels(dir, to), removeFiles(to, summaryFile, ReportFile)); err != nil {
 			return err
 		}
 	}
 	return removeFiles(dir, append([]string{summaryFile, ReportFile}, appendedFiles...)...)
+}
+
+// linkModels gives a record the periodic models of another, without a second copy where the disk allows that.
+func linkModels(from, to string) error {
+	names, err := fs.Glob(os.DirFS(from), modelsFolder+"/[0-9]*.safetensors")
+	for _, name := range names {
+		source, target := filepath.Join(from, name), filepath.Join(to, name)
+		if err = errors.Join(err, os.MkdirAll(filepath.Dir(target), 0o777)); os.Link(source, target) != nil {
+			err = errors.Join(err, copyFile(source, target))
+		}
+	}
+	return err
 }
 
 // copyFile copies a file atomically. A missing source is not an error.

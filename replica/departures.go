@@ -17,7 +17,7 @@ func (j *Journal) recordDeparture(c *ledger.Command) {
 	if c.Kind == ledger.Register {
 		delete(j.Exhausted, c.Client)
 	}
-	if c.Kind != ledger.Leave || c.Why == "" || j.Exhausted[c.Client] {
+	if c.Kind != ledger.Leave || !isExhaustion(c.Why) || j.Exhausted[c.Client] {
 		return
 	}
 	if j.Exhausted == nil {

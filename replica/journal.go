@@ -66,6 +66,8 @@ type Journal struct {
 	Attendance []Attendance             // per client; kept only with own data
 	Exhausted  Departures
 	Membership Membership
+	Standings  Standings
+	Absences   Absences
 
 	GroupMembers map[uint32]GroupMember // with secure aggregation: the clients that a group's client stands for
 	Private      bool                   // the run has differential privacy: nothing that clients measure is recorded
@@ -105,6 +107,8 @@ type Failing struct {
 // maxFailedClients is the maximum number of clients whose failures a journal tracks.
 const maxFailedClients = 1000
 
+const notFiniteFailure = "its loss or its update was not a number"
+
 // recordFailure counts a client's failed round.
 func (j *Journal) recordFailure(client uint32, why string) {
 	f, known := j.Failed[client]
@@ -114,7 +118,7 @@ func (j *Journal) recordFailure(client uint32, why string) {
 	if j.Failed == nil {
 		j.Failed = map[uint32]Failing{}
 	}
-	j.Failed[client] = Failing{f.Rounds + 1, cmp.Or(why, "its loss or its update was not a number")}
+	j.Failed[client] = Failing{f.Rounds + 1, cmp.Or(why, notFiniteFailure)}
 }
 
 // Open is a version whose row is not final yet, and so has not been written.

@@ -256,8 +256,8 @@ func TestPrivateRunResumesOnlyWithinItsPlan(t *testing.T) {
 		r.add(c.end...)
 		later := privateConfig(t, "stop.time=1h")
 		r.requestedStopConditions = &later.Stop
-		if r.Ledger.Stopped() == "" || r.ResumeIsDue() != c.resumes {
-			t.Errorf("%s: stopped by %q; a resume is due: %v", name, r.Ledger.Stopped(), r.ResumeIsDue())
+		if r.Ledger.Stopped() == "" || r.ResumeIsDue(0) != c.resumes {
+			t.Errorf("%s: stopped by %q; a resume is due: %v", name, r.Ledger.Stopped(), r.ResumeIsDue(0))
 		}
 		if _, err := r.Apply(Resume{later.Shared()}.Append(nil)); (err == nil) != c.resumes {
 			t.Errorf("%s: a resume entry gives error %v", name, err)

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"weir/config"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
@@ -40,13 +42,42 @@ func (r *OpenRows) lacksFinalMetrics() bool {
 // AllowResume lets a new State apply a log whose stop conditions differ from those in its config.
 func (s *State[T]) AllowResume() { s.requestedStopConditions = new(s.config.Stop) }
 
+// Interruption describes the error of a program that has stopped the run.
+type Interruption struct {
+	Term uint64 // the raft term of the stop; the node sets it
+	// EarlierStop is the reason with which the run had stopped, if it was the final evaluation that failed.
+	EarlierStop string
+}
+
 // ResumeIsDue reports whether a Resume entry is needed, because the log's stop conditions differ
-// from this process's config. A run that has diverged or failed is never resumed, nor one that has
-// spent its privacy budget.
-func (s *State[T]) ResumeIsDue() bool {
+// from this process's config, or because the run had failed when this process started, in the raft term
+// startTerm. A run that has diverged is never resumed, nor one that has spent its privacy budget.
+func (s *State[T]) ResumeIsDue(startTerm uint64) bool {
+	switch stopped := s.Ledger.Stopped(); {
+	case s.requestedStopConditions == nil || stopped == "diverged" || s.hasEndedForPrivacy():
+		return false
+	case Failed(stopped) != "":
+		return s.Interruption.Term <= startTerm && semantics.Has(s.Ledger.Rules(), semantics.ResumedFailures)
+	}
+	return *s.requestedStopConditions != s.config.Stop
+}
+
+// failAfterStop applies a failure to a run that has already stopped, and returns nil for any other command.
+func (s *State[T]) failAfterStop(c *ledger.Command) *ledger.Decision {
 	stopped := s.Ledger.Stopped()
-	return s.requestedStopConditions != nil && *s.requestedStopConditions != s.config.Stop &&
-		stopped != "diverged" && Failed(stopped) == "" && !s.hasEndedForPrivacy()
+	if c.Kind != ledger.Stop || !strings.HasPrefix(Failed(c.Why), evaluationFailurePrefix) || stopped == "" || !HasResult(stopped) ||
+		s.Finished || !semantics.Has(s.Ledger.Rules(), semantics.ResumedFailures) {
+		return nil
+	}
+	s.Interruption.EarlierStop = stopped
+	return s.Ledger.ReplaceStopReason(c.Why)
+}
+
+const evaluationFailurePrefix = "evaluating version "
+
+// EvaluationFailure returns the stop reason of a run whose evaluation has failed.
+func EvaluationFailure(version uint64, why string) string {
+	return Failure(fmt.Sprintf("%s%d: %s", evaluationFailurePrefix, version, why))
 }
 
 // adoptStopConditions takes the stop conditions from the config in the log, if AllowResume was
@@ -82,6 +113,7 @@ func (s *State[T]) applyResume(e *Effect, resolved []byte) error {
 	}
 	g := *s.Genesis // copy: a snapshot in progress may reference the old value
 	g.Config = bytes.Clone(resolved)
+	hasNewStop := len(config.Differences(s.Genesis.Config, resolved)) > 0
 	if err := s.adoptGenesis(g); err != nil {
 		return err
 	}
@@ -92,8 +124,16 @@ func (s *State[T]) applyResume(e *Effect, resolved []byte) error {
 		}
 		s.Finished = false
 	}
+	earlierStop, resume := s.Interruption.EarlierStop, s.Ledger.Resume
+	if s.Interruption = (Interruption{}); earlierStop != "" && !hasNewStop { // only the evaluation is left to do
+		return s.recordDecision(e, ledger.Command{Time: s.Time}, s.Ledger.ReplaceStopReason(earlierStop))
+	}
+	if Failed(s.Ledger.Stopped()) != "" {
+		s.Journal.Standings.readmitAll(s.Time)
+		resume = s.Ledger.ResumeAfterFailure
+	}
 	s.Journal.Target = nil
-	d := s.Ledger.Resume(withTargetDirection(s.config, s.ledgerConfig.Stop, s.Problem), s.Time)
+	d := resume(withTargetDirection(s.config, s.ledgerConfig.Stop, s.Problem), s.Time)
 	s.Aim()
 	return s.recordDecision(e, ledger.Command{Kind: ledger.Start, Time: s.Time}, s.tallyDecision(s.Time, d))
 }

@@ -6,6 +6,7 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/fleet"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
@@ -48,6 +49,11 @@ func NewRun[T vec.Float](c config.Config, ledgerConfig ledger.Config, p *problem
 // Journal.Arrived and Version.
 func (r *Run[T]) Decide(c ledger.Command, update ...[]byte) *ledger.Decision {
 	r.Journal.recordDeparture(&c)
+	r.Journal.Standings.record(&c, r.Ledger)
+	if c.Kind == ledger.Flush && c.Seq == r.Ledger.Version()+1 && len(r.Journal.Exhausted) == 0 &&
+		semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
+		r.Journal.Absences.Flushes++
+	}
 	defer r.recordJoin(&c)
 	return r.tallyDecision(c.Time, r.machine.Apply(c, update...))
 }

@@ -32,6 +32,9 @@ type Snapshot struct {
 
 	Combining Combining
 	Selecting Selecting
+
+	Interruption Interruption
+	Tables       []string // set by the caller: the record's tables that follow the model; nil for the two of release 0.5.0
 }
 
 // baseSnapshotFormat is the snapshot format under ledger.FirstRules. Later semantics versions add
@@ -49,7 +52,7 @@ func (s *State[T]) Snapshot() (Snapshot, error) {
 		Format: baseSnapshotFormat + int(s.Ledger.Rules()), Genesis: s.Genesis, Entries: s.Entries, Time: s.Time, Finished: s.Finished,
 		Clients: slices.Clone(s.Clients), Partial: s.partialUpdate.save(), Journal: journal.Bytes(),
 		Ledger: s.Ledger.AppendSnapshot(nil), Holders: maps.Clone(s.Holders), Problem: s.Problem, Opening: s.modelLoader.save(),
-		Combining: s.Combining, Selecting: s.Selecting.clone(),
+		Combining: s.Combining, Selecting: s.Selecting.clone(), Interruption: s.Interruption,
 	}, err
 }
 
@@ -103,7 +106,7 @@ func (s *State[T]) Restore(from *Snapshot, model io.Reader) error {
 	s.Genesis, s.Entries, s.Time, s.Finished, s.Clients = from.Genesis, from.Entries, from.Time, from.Finished, from.Clients
 	s.partialUpdate = from.Partial.restore()
 	maps.Copy(s.Holders, from.Holders)
-	s.Combining, s.Selecting = from.Combining, from.Selecting
+	s.Combining, s.Selecting, s.Interruption = from.Combining, from.Selecting, from.Interruption
 	s.Journal = new(Journal)
 	return errors.Join(
 		s.Ledger.Restore(from.Ledger), s.Model.ReadSnapshot(model),

@@ -17,12 +17,13 @@ import (
 // may read its fields but must not modify them.
 type State[T vec.Float] struct {
 	*Run[T]
-	Genesis  *Genesis // nil before the first entry; replaced on change, never modified in place
-	Entries  uint64   // number of entries applied
-	Time     int64    // time of the last command, in nanoseconds since the run began
-	Finished bool
-	Clients  []Client
-	Holders  map[string]string // maps each worker name to the process that holds it
+	Genesis      *Genesis // nil before the first entry; replaced on change, never modified in place
+	Entries      uint64   // number of entries applied
+	Time         int64    // time of the last command, in nanoseconds since the run began
+	Finished     bool
+	Clients      []Client
+	Holders      map[string]string // maps each worker name to the process that holds it
+	Interruption Interruption
 
 	ledgerConfig             ledger.Config
 	modelLoader              *initialModelLoader[T] // nil unless the initial model is partly loaded
@@ -304,6 +305,9 @@ func (s *State[T]) applyAdmission(e *Effect, a *Admission, onEffect func(*Effect
 // and update are set only for an admit.
 func (s *State[T]) decideAndRecord(e *Effect, c ledger.Command, report *protocol.Report, update [][]byte) error {
 	c.Time = s.Time // a command of a deposed leader may still have been committed
+	if d := s.failAfterStop(&c); d != nil {
+		return s.recordDecision(e, c, d)
+	}
 	d := s.Decide(c, update...)
 	if c.Kind == ledger.Admit && report != nil {
 		s.Reported(&c, d, &report.Report)
@@ -319,6 +323,8 @@ func (s *State[T]) recordDecision(e *Effect, c ledger.Command, d *ledger.Decisio
 	e.Command, e.Decision = c, d
 	s.recordAttendance(c)
 	s.recordGroupMember(c)
+	s.recordAbsences(&c, d)
+	e.Warning = s.warnIfSimulationDiffers(&c, d)
 	for _, a := range d.Cancel {
 		s.Clients[a.Client].recordOutcome(protocol.Outcome{Seq: a.Seq, Verdict: ledger.Refused, Reason: ledger.TooOld})
 	}

@@ -75,6 +75,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		s.Error = fmt.Sprintf("diverged by version %d: %s%s", s.Versions, why, advice.After("; ", advice.Steady(r.config)))
 	}
 	s.Warnings = append(s.Warnings, r.finalWarnings(&s)...)
+	s.Warnings = append(s.Warnings, r.listAbsenceWarnings()...)
 	if len(x) <= 1000 {
 		for _, v := range x {
 			s.Theta = append(s.Theta, float64(v))

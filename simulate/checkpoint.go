@@ -272,7 +272,7 @@ func (c *checkpoint[T]) saveFlight(f *flight[T], isDone bool) savedFlight[T] {
 	if isDone {
 		s.update, s.Report, s.Stats, s.Cosine = &f.update, f.report, f.measures.Stats, f.measures.Cosine
 	} else {
-		s.Start = f.startParams
+		s.Start, s.Fault = f.startParams, "" // a corrected trainer may succeed
 		c.bases[f.Base.Number] = f.Base.X
 		if f.Direction != nil {
 			c.Toward[f.Base.Number] = f.Direction

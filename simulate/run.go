@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"runtime"
 	"slices"
 	"time"
@@ -85,6 +86,8 @@ func runProblem[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 	}
 	if fromScratch {
 		err = r.startRun()
+	} else if opt.ReadmitsClients {
+		err = r.readmitClients()
 	}
 	if err == nil {
 		err = r.runEventLoop(ctx)
@@ -95,6 +98,8 @@ func runProblem[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 		err = r.evaluateFinalModel()
 	case errors.Is(err, context.Canceled):
 		r.tryCheckpoint()
+	case !errors.As(err, new(*DivergedError)):
+		r.checkpoints.checkpointExists = r.ensureResumable()
 	}
 	result := r.result(err)
 	if rest := r.replica.Journal.Flush(); rest != nil && !errors.Is(err, rest) {
@@ -179,6 +184,9 @@ func (r *run[T]) startRun() error {
 			return err
 		}
 	}
+	for i := range r.config.Clients.CountExpected() {
+		r.scheduleExpiry(uint32(i), 0)
+	}
 	return r.applyAndExecute(ledger.Command{Kind: ledger.Start})
 }
 
@@ -200,7 +208,7 @@ func (r *run[T]) runEventLoop(ctx context.Context) error {
 		if steps%64 == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if r.checkpoints.due.Load() || r.opt.eventsPerCheckpoint > 0 && steps%r.opt.eventsPerCheckpoint == 0 {
+		if r.checkpoints.due.Load() && !r.checkpoints.isFailing || r.opt.eventsPerCheckpoint > 0 && steps%r.opt.eventsPerCheckpoint == 0 {
 			r.tryCheckpoint()
 		}
 		if hasActed, err := r.followUpDecision(); err != nil {
@@ -211,7 +219,7 @@ func (r *run[T]) runEventLoop(ctx context.Context) error {
 		r.counters.Events++
 		var err error
 		if len(r.timeline.events) == 0 {
-			if isResolved, err := r.resolveExhaustion(); err != nil {
+			if isResolved, err := r.applyDueCommand(); err != nil {
 				return err
 			} else if isResolved {
 				continue
@@ -219,6 +227,8 @@ func (r *run[T]) runEventLoop(ctx context.Context) error {
 		}
 		isStalled := len(r.timeline.events) == 0 && !r.replica.Ledger.CanAdvanceByTime()
 		switch due := r.replica.Ledger.Due(); {
+		case !isStalled && r.isExpiryNext(due):
+			err = r.expireLease()
 		case len(r.timeline.events) > 0 && r.timeline.events[0].Time <= due:
 			e := r.timeline.events.pop()
 			r.timeline.now = e.Time
@@ -301,6 +311,9 @@ func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 	report := protocol.Report{Report: f.report, Downloaded: f.downloadedBytes}
 	f.measures.AddTo(&report)
 	c := client.NewAdmission(r.timeline.now, compress.ID{Client: f.client, Seq: f.seq, Base: f.Base.Number}, &report)
+	if f.failureReason != "" && aggregate.WaitsForAll(r.config.Aggregate.Policy) {
+		return nil, fmt.Errorf("client %d, round %d: %w", f.client, f.seq, cmp.Or(f.err, errors.New(f.failureReason)))
+	}
 	if f.failureReason != "" {
 		c.Fault, c.Norm = ledger.NotFinite, 0
 		if f.failureReason != nonFiniteFailureMessage {

@@ -19,6 +19,19 @@ type checkpointTimer struct {
 
 	checkpointExists bool // whether a checkpoint of this run exists
 	lastWriteFailed  bool // whether the last attempt to write a checkpoint failed
+
+	// While rounds fail, the last checkpoint from before the failures stays: a corrected trainer resumes from it
+	// as if it had always been right.
+	isFailing    bool
+	failingSince int64
+}
+
+// recordRound notes the end of a round. Only a round that was assigned after a failure shows that others succeed.
+func (s *checkpointTimer) recordRound(hasFailed bool, assignTime, now int64) {
+	if hasFailed && !s.isFailing {
+		s.failingSince = now
+	}
+	s.isFailing = hasFailed || s.isFailing && assignTime < s.failingSince
 }
 
 // minIntervalToWriteTimeRatio limits checkpoint overhead: the interval between checkpoints is at
@@ -53,17 +66,19 @@ func (r *run[T]) tryCheckpoint() {
 	r.checkpoints.schedule(r.config.Checkpoint.Every.Time, time.Since(began))
 }
 
-// ensureResumable lets a finished run be extended with later stop conditions. The effect of the
-// last event depends on those conditions, so the run resumes from an earlier state: the last
-// checkpoint or, if the run was too short to write one, the beginning.
-func (r *run[T]) ensureResumable() {
+// ensureResumable lets a finished run be extended with later stop conditions, and a failed one go on with
+// a corrected program. The effect of the last event depends on those, so the run resumes from an earlier state:
+// the last checkpoint or, if the run was too short to write one, the beginning.
+func (r *run[T]) ensureResumable() (isResumable bool) {
 	if r.opt.Checkpoint == "" || r.checkpoints.checkpointExists {
-		return
+		return r.checkpoints.checkpointExists
 	}
 	beginning := fmt.Appendf(nil, checkpointHeaderFormat, checkpointFormat+int(r.replica.Ledger.Rules()))
-	if err := atomicfile.WriteBytes(r.opt.Checkpoint, beginning); err != nil && r.opt.Warn != nil {
+	err := atomicfile.WriteBytes(r.opt.Checkpoint, beginning)
+	if err != nil && r.opt.Warn != nil {
 		r.opt.Warn(fmt.Errorf("writing a checkpoint: %w", err))
 	}
+	return err == nil
 }
 
 // writeCheckpoint writes a checkpoint between two events. Training continues meanwhile, but

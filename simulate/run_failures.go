@@ -1,12 +1,16 @@
 package simulate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"weir/client"
 	"weir/internal/roster"
 	"weir/ledger"
+	"weir/replica"
 )
 
 // nonFiniteFailureMessage is the failure reason of a round whose loss or update is NaN or infinite.
@@ -29,6 +33,7 @@ func (r *run[T]) recordOutcome(f *flight[T], d *ledger.Decision) error {
 	}
 	r.recordSize(f.client, d.Reason)
 	r.roster.Note(f.client, f.failureReason != "")
+	r.checkpoints.recordRound(f.failureReason != "", f.assignTime, r.timeline.now)
 	switch {
 	case f.failureReason == "":
 		return nil
@@ -89,18 +94,22 @@ func (r *run[T]) removeIfExcluded(id uint32) error {
 		return nil
 	}
 	r.rounds.cancelRound(id)
-	return r.removeClient(id)
+	return r.applyAndExecute(replica.NewLeave(r.replica.Ledger.Rules(), id, r.timeline.now, ledger.LeftExcluded))
 }
 
-// stalledError returns the error for a run with no active client and no deadline that would commit a version.
-func (r *run[T]) stalledError() error {
-	if r.replica.Ledger.ClientsNeededForSeparation() > 0 {
-		return fmt.Errorf("clients that failed were set aside, and the run is %s", r.replica.Stall())
+// readmitClients forgets all failed rounds, as a restarted worker does.
+func (r *run[T]) readmitClients() error {
+	for _, id := range slices.Sorted(maps.Keys(r.roster.Row)) {
+		isExcluded := r.roster.IsExcluded(id)
+		if delete(r.roster.Row, id); !isExcluded {
+			continue
+		}
+		r.rounds.resetClient(id)
+		if err := r.registerClient(id); err != nil {
+			return err
+		}
 	}
-	if len(r.roster.Row) == 0 {
-		return errors.New("the simulation has stalled: no client is training and no deadline is pending")
-	}
-	return errors.New("every client has failed, and was set aside")
+	return nil
 }
 
 // A client is exhausted if it has used its privacy budget, or if its script has reached its last step.
@@ -144,16 +153,38 @@ func (r *run[T]) removeExhaustedClient(client uint32) error {
 	if err := r.applyAndExecute(roster.NewDeparture(client, r.timeline.now)); err != nil {
 		return err
 	}
-	_, err := r.resolveExhaustion()
+	_, err := r.applyDueCommand()
 	return err
 }
 
-// resolveExhaustion carries out what the roster decides for a run that cannot go on without its
-// exhausted clients, and reports whether there was anything to do.
-func (r *run[T]) resolveExhaustion() (bool, error) {
-	c, isNeeded := r.roster.ResolveExhaustion(r.replica.Ledger, r.isExhausted, r.config.Privacy)
-	if c.Time = r.timeline.now; !isNeeded {
+// decideProgress says whether the run advances, waits or ends. Checkpoints of earlier releases do not
+// have the clients' standings, so the simulator reports them.
+func (r *run[T]) decideProgress() replica.Progress {
+	return r.replica.DecideProgress(replica.Facts{Report: func(id uint32) replica.Standing {
+		switch {
+		case r.isExhausted(id):
+			return replica.Finished
+		case r.roster.IsExcluded(id):
+			return replica.Excluded
+		}
+		return ""
+	}})
+}
+
+// applyDueCommand applies the command that the run needs to go on or to end, and reports whether there was one.
+func (r *run[T]) applyDueCommand() (bool, error) {
+	c := r.decideProgress().Due
+	if why := replica.Failed(c.Why); why != "" {
+		return false, errors.New(why)
+	}
+	if c.Time = r.timeline.now; c.Kind == 0 {
 		return false, nil
 	}
 	return true, r.applyAndExecute(c)
+}
+
+// stalledError returns the error for a run that waits, although no event is left that could end the wait.
+func (r *run[T]) stalledError() error {
+	w := cmp.Or(r.decideProgress().Wait, &replica.Wait{Code: replica.WaitForAnyClient})
+	return fmt.Errorf("clients that failed were set aside, and the run is %s", r.replica.DescribeWait(*w, nil).Reason)
 }

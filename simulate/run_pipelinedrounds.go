@@ -71,6 +71,23 @@ func (r *pipelinedRounds[T]) handleEvent(e event) error {
 // events of excluded clients.
 func (*pipelinedRounds[T]) cancelRound(uint32) {}
 
+func (r *pipelinedRounds[T]) resetClient(id uint32) {
+	old := r.pipelines[id]
+	if old.activeRound != nil {
+		r.pool.cancelFlight(old.activeRound)
+	}
+	events := r.timeline.events
+	r.timeline.events = nil
+	for _, e := range events {
+		if e.Client != id {
+			r.timeline.events.push(e)
+		}
+	}
+	r.pipelines[id] = &pipeline[T]{Client: client.Client[T]{
+		Codec: old.Codec, Pipeline: old.Pipeline, Paced: old.Paced, Memory: old.Memory, Over: r.replica.Ledger.Standing(id).Seq,
+	}}
+}
+
 // hasRoundAssignedBefore is false, because pipelined rounds do not begin with an assignment.
 func (*pipelinedRounds[T]) hasRoundAssignedBefore(int64) bool { return false }
 

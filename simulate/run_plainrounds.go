@@ -45,6 +45,9 @@ func (r *plainRounds[T]) assignRound(a ledger.Assignment) {
 	r.flights[a.Client], f.Density = f, a.Choice.Density
 	r.clients.clearFeedbackIfMemoryReset(f)
 	f.startTime, f.finishTime, f.dropoutTime = aggregate.Never, aggregate.Never, r.fleet.Expires(a.Client, r.timeline.now, protocol.Lease)
+	if aggregate.WaitsForAll(r.config.Aggregate.Policy) { // its transfers wait for the end of an outage
+		f.dropoutTime = aggregate.Never
+	}
 	if after := r.fleet.Ask(a.Client, a.Seq) + r.links.replicationDelay(); after > 0 {
 		at, kind := r.fleet.Through(a.Client, r.timeline.now, r.timeline.now+after), uint8(eventModelRequested)
 		if f.dropoutTime < at {
@@ -199,7 +202,7 @@ func (r *plainRounds[T]) scheduleReportedEnd(f *flight[T]) error {
 // dropoutTime returns the time at which the client drops out of this round, or aggregate.Never.
 func (r *plainRounds[T]) dropoutTime(f *flight[T]) int64 {
 	after, drops := r.fleet.Drops(r.config.Seed, f.client, f.seq)
-	if !drops {
+	if !drops || aggregate.WaitsForAll(r.config.Aggregate.Policy) {
 		return aggregate.Never
 	}
 	return f.assignTime + int64(after*float64(f.finishTime+r.fleet.Up(f.client, f.seq, 0)-f.assignTime))
@@ -409,6 +412,9 @@ func (r *plainRounds[T]) dropEmptyRound(client uint32) uint64 {
 	r.releaseFlight(f)
 	return f.seq
 }
+
+// resetClient does nothing, because cancelRound has ended the round of an excluded client.
+func (*plainRounds[T]) resetClient(uint32) {}
 
 // notifyCommitted does nothing, because a client without a pipeline keeps no admitted update.
 func (*plainRounds[T]) notifyCommitted(*ledger.Commit) error { return nil }

@@ -23,6 +23,8 @@ type rounds[T vec.Float] interface {
 	handleEvent(e event) error
 	// cancelRound cancels a client's round, if it has one that can be cancelled.
 	cancelRound(client uint32)
+	// resetClient drops what is left of an excluded client's rounds, so that the client can return.
+	resetClient(client uint32)
 	// dropEmptyRound ends a round for which the client's script had no step left.
 	dropEmptyRound(client uint32) (seq uint64)
 	// notifyCommitted tells clients which of their updates a version contains.

@@ -21,7 +21,8 @@ type tally struct {
 	LastRounds   map[uint32]uint64 // by client whose script has ended: its last round
 	TrainingEnds map[uint32]int64  // with local.overlap, by client: when its last round's training ends
 
-	Shared sharedTransfers // empty without shared links
+	Expiries []event         // a heap with the next expiry of each client's lease
+	Shared   sharedTransfers // empty without shared links
 }
 
 func (t *tally) recordTrainingEnd(client uint32, at int64) {

@@ -33,6 +33,8 @@ type Options struct {
 	Checkpoint string
 	// Resume continues the run from the checkpoint. Only the config's stop section may differ.
 	Resume bool
+	// ReadmitsClients gives the clients that had failed another try, for a run that resumes after an error.
+	ReadmitsClients bool
 	// Draw is the index of a repeated trial; 0 is the original run. Trials use different random
 	// seeds, but share the problem, its data and the initial model.
 	Draw uint64

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -40,6 +42,9 @@ func (c *Config) checkResult(stopped string) error {
 func CheckFolder(ctx context.Context, cfg Config, dial func(context.Context) (transport.Conn, error)) error {
 	folder := readFolderInfo(cfg.Dir)
 	verdict := folder.findObstacle(&cfg)
+	if errors.Is(verdict, ErrState) && folder.Stopped == "" && !hasClientFiles(cfg.Dir) { // the worker has never trained for that run
+		return os.Remove(folderInfoPath(cfg.Dir))
+	}
 	if verdict == nil {
 		return nil
 	}
@@ -80,4 +85,17 @@ func (f *folderInfo) findObstacle(cfg *Config) error {
 		return err
 	}
 	return fmt.Errorf("%w; to begin another, give it a name or --dir of its own", ErrRunOver)
+}
+
+func hasClientFiles(dir string) bool {
+	files, err := fs.Glob(os.DirFS(dir), "client-*")
+	return err != nil || len(files) > 0
+}
+
+// ForgetEnd makes the next worker of a folder wait for its leader, although the run had ended.
+func ForgetEnd(dir string) error {
+	if folder := readFolderInfo(dir); folder.Stopped != "" {
+		return folder.recordEnd(dir, "")
+	}
+	return nil
 }

@@ -49,6 +49,7 @@ type worker[T vec.Float] struct {
 	warnedSlowDownload bool      // the warning that a client waits long for a model was logged
 	outcomeDeadline    time.Time // when the worker stops waiting for the last outcomes of a stopped run
 	failures           client.Failures
+	excludedClients    []uint32
 
 	// The components.
 	wakeups    wakeupQueue[T]
@@ -193,6 +194,9 @@ func (w *worker[T]) restoreClients() error {
 		}
 		if s != nil {
 			c.Client = s.Client
+			for n := len(c.Pending); n > 0 && c.Pending[n-1].Report.Void > 0; n-- { // a corrected trainer repeats these rounds
+				c.Pending = c.Pending[:n-1]
+			}
 			w.leader.recordNewestVersion(s.newestKnownVersion)
 			if n := len(c.Pending); n > 0 { // these rounds are not run again, and need no base
 				c.lastRoundWithBaseModel = c.Pending[n-1].Seq

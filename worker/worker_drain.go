@@ -37,6 +37,7 @@ func (d *drain[T]) start(clients []*hostedClient[T]) bool {
 	}
 	d.cfg.Log.Info("finishing the rounds in progress before shutting down", zap.Duration("at most", d.cfg.Drain))
 	d.wakeLoopAt(d.deadline)
+	d.expediteHeartbeat() // the leader keeps the rounds of stopped workers open while this one drains
 	return true
 }
 
@@ -45,7 +46,7 @@ func (d *drain[T]) start(clients []*hostedClient[T]) bool {
 func (d *drain[T]) advance() bool {
 	before := len(d.waitingFor)
 	d.waitingFor = slices.DeleteFunc(d.waitingFor, func(c *hostedClient[T]) bool {
-		if d.cfg.keepsClientsInRun() { // its update may have to wait for those of stopped workers
+		if len(d.cfg.Run.Clients.Durations) > 0 { // its update may have to wait for those of stopped workers
 			return !c.isComputing()
 		}
 		c.hasLeft = !c.isComputing() && c.Due() == nil

@@ -66,6 +66,7 @@ type heartbeater struct {
 	unansweredSince time.Time         // when heartbeats began to go unanswered; zero otherwise
 	failingSince    time.Time         // when heartbeats began to fail on Conn's current server; or zero
 	warnedNoLeader  bool              // the warning about unanswered heartbeats was logged
+	hasClientStates bool              // a response has carried the state of a client
 	nameTakenSince  time.Time         // when this leader first said that another process has the worker's name; or zero
 }
 

@@ -57,6 +57,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 		Clock: w.heartbeats.clockSample, Leaving: leaving, Problem: w.identity.problemDigest, OwnSizes: w.identity.reportsOwnDatasetSizes,
 		From: w.heartbeats.nextClientID, Step: w.fastestStepNanos(),
 		Rules: ledger.NewestRules, LacksFinalModel: w.lacksFinalModel(), Group: w.describeGroupMember(),
+		IsNew: !w.heartbeats.hasClientStates, IsDraining: w.drain.isActive(),
 	}
 	if w.joinedAt.IsZero() {
 		hello.Config, hello.Build = w.identity.configDigest, build.Version()
@@ -82,6 +83,11 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 			Client: c.id, Samples: uint64(w.identity.description.Samples[c.id]),
 			Cycle: w.emulator.expectedCycleNanosByClient[c.id], Held: c.lastRoundWithBaseModel,
 		})
+	}
+	for _, id := range w.excludedClients {
+		if hello.Covers(id) {
+			hello.Excluded = append(hello.Excluded, id)
+		}
 	}
 	return hello
 }
@@ -154,6 +160,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	}
 	w.heartbeats.clockSample = protocol.Exchange{Time: g.answer.Time, Sent: g.sentAt.UnixNano(), Heard: g.answeredAt.UnixNano()}
 	for _, n := range g.answer.Clients {
+		w.heartbeats.hasClientStates = true
 		if err := w.handleClientNote(n, &g.sentAt); err != nil {
 			return err
 		}

@@ -134,5 +134,6 @@ func (w *worker[T]) excludeClient(c *hostedClient[T]) {
 		client.MostFailed), zap.Error(err))
 	w.clients = slices.DeleteFunc(slices.Clone(w.clients), func(o *hostedClient[T]) bool { return o == c })
 	delete(w.clientsByID, c.id)
+	w.excludedClients = append(w.excludedClients, c.id)
 	w.heartbeats.expedite() // so that the leader does not wait for the client
 }

@@ -10,6 +10,7 @@ import (
 	"weir/config"
 	"weir/internal/atomicfile"
 	"weir/record"
+	"weir/worker"
 )
 
 // CheckpointFolder holds the folders of the nodes and workers of a finished run, so that --resume
@@ -88,7 +89,7 @@ func folderSize(dir string) (total int64) {
 	return total
 }
 
-// ApplyStopConditions gives a resumed run the stop conditions of c.Config, and turns a finished run
+// ApplyStopConditions gives a resumed run the stop conditions of c.Config, and turns a finished or failed run
 // into an interrupted one. Every step is idempotent until record.Unfinish removes the summary.
 func (c *Cluster) ApplyStopConditions() error {
 	checkpoint := filepath.Join(c.Dir, CheckpointFolder)
@@ -98,6 +99,9 @@ func (c *Cluster) ApplyStopConditions() error {
 		if _, missing := os.Stat(logs); missing == nil {
 			err = errors.Join(err, os.Rename(logs, filepath.Join(c.Dir, "nodes", n.ID, LedgerFolder)))
 		}
+	}
+	for _, w := range c.Layout.Workers {
+		err = errors.Join(err, worker.ForgetEnd(filepath.Join(c.Dir, "workers", w.ID)))
 	}
 	if err == nil {
 		err = atomicfile.WriteBytes(filepath.Join(c.Dir, record.ConfigFile), c.Config.Written())

@@ -32,6 +32,9 @@ func (c *Cluster) CollectResults() (*record.Loaded, error) {
 	if err := c.saveCheckpoint(); err != nil {
 		return nil, fmt.Errorf("saving the checkpoint for --resume: %w", err)
 	}
+	if !c.Keep {
+		os.Remove(filepath.Join(c.Dir, "cluster.json")) //nolint:errcheck // the file may already be gone
+	}
 	if !c.keepsProcessFolders() { // frees disk space before the report is written
 		if err := c.removeProcessFolders(); err != nil {
 			return nil, err
@@ -84,8 +87,11 @@ func (c *Cluster) hasSecretState() bool {
 }
 
 // keepsProcessFolders reports whether the folders of the nodes and workers stay in place after the
-// run.
-func (c *Cluster) keepsProcessFolders() bool { return c.Keep || c.Record && c.hasSecretState() }
+// run. A failed run resumes from them, and its error may refer to a trainer's log.
+func (c *Cluster) keepsProcessFolders() bool {
+	s, _, err := record.ReadSummary(c.Dir)
+	return c.Keep || c.Record && c.hasSecretState() || err == nil && s.StoppedBy == "error"
+}
 
 // moveNodeRunRecord moves the record of one node into the run's folder.
 func (c *Cluster) moveNodeRunRecord() error {
@@ -117,19 +123,13 @@ func (c *Cluster) nodeRecordDirs() (folders []string) {
 }
 
 // removeProcessFolders removes the folders of this run's processes, and nothing else: --out may
-// name a folder that weir coordinator and weir worker also use. The workers' folders are kept if
-// the run failed, since its error may refer to a trainer's log.
-func (c *Cluster) removeProcessFolders() error {
-	s, _, unread := record.ReadSummary(c.Dir)
-	failed := unread == nil && s.StoppedBy == "error"
-	err := os.RemoveAll(filepath.Join(c.Dir, "cluster.json")) // the file may already be gone
+// name a folder that weir coordinator and weir worker also use.
+func (c *Cluster) removeProcessFolders() (err error) {
 	for _, n := range c.Layout.Nodes {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(c.Dir, "nodes", n.ID)))
 	}
 	for _, w := range c.Layout.Workers {
-		if !failed {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(c.Dir, "workers", w.ID)))
-		}
+		err = errors.Join(err, os.RemoveAll(filepath.Join(c.Dir, "workers", w.ID)))
 	}
 	for _, name := range []string{"nodes", "workers"} {
 		os.Remove(filepath.Join(c.Dir, name)) //nolint:errcheck // a folder that is not empty stays

@@ -97,6 +97,13 @@ func (a *Board) BlockingClients() []string {
 	return names
 }
 
+// ListBlockingIDs returns the numbers of the BlockingClients.
+func (a *Board) ListBlockingIDs() []uint32 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Sorted(maps.Keys(a.blockingClients))
+}
+
 // OpenRound describes a round whose update has not arrived yet.
 type OpenRound struct {
 	Client  uint32

@@ -32,6 +32,9 @@ func (m *membership) bootstrapOrRejoin(ctx context.Context) (raft.Configuration,
 	defer m.mu.Unlock()
 	m.runStarted = true
 	if founders == nil {
+		if m.hasEarlierID { // a copy of this folder may have joined with that ID
+			m.self.Folder = newIdentity(m.self.Node, m.self.Format).Folder
+		}
 		m.self.Server = m.self.Node + serverIDSeparator + m.self.Folder
 		m.log.Info("the run has already started and this folder is empty; asking to join and copy the log",
 			zap.String("server", m.self.Server))
@@ -61,10 +64,22 @@ func (m *membership) discoverFounders(ctx context.Context) (map[string]string, e
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		switch founders, begun, isKnown := m.reportedFounders(answers); {
+		recorded, begun, isKnown := m.reportedFounders(answers)
+		if recorded != nil && m.hasEarlierID {
+			var mayFound bool
+			if mayFound, isKnown = m.confirmFounding(recorded, answers); !mayFound {
+				recorded = nil
+			}
+		}
+		switch {
 		case isKnown:
-			return founders, nil
+			return recorded, nil
 		case begun: // a founder may have recorded this folder, and would then never get a majority without it
+			if !logged && time.Since(began) > bootstrapTimeout {
+				logged = true
+				m.log.Warn("the first start of this run was interrupted: start all its nodes",
+					zap.Strings("missing", unresponsiveNodes(others, answers)))
+			}
 			last = nil
 			sleepContext(ctx, pollRetryInterval)
 			continue

@@ -19,7 +19,7 @@
 // and they record each other's folder IDs. An empty folder is a founder only if it was recorded, or
 // if two consecutive polls found every node empty, with the same folder IDs (bootstrap.go). No
 // server existed at some moment between the polls, so votes from a folder that was lost earlier
-// cannot elect a leader.
+// cannot elect a leader. A folder keeps its ID through an interrupted first start (firststart.go).
 //
 // Nodes exchange identities before raft gets a connection (handshake.go), so the logs of two runs
 // never mix. An address in raft's log has the form SERVER@HOST:PORT. The node's current address

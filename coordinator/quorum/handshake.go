@@ -44,7 +44,8 @@ type handshakeRequest struct {
 	Ask   bool   `json:"ask,omitzero"`    // the caller only polls the node's state, and needs no raft connection
 	Enter string `json:"enter,omitempty"` // the caller's address if it asks to join; otherwise empty
 	// Entries is set if a pipeline of log entries follows (pipeline.go), not raft's own RPCs.
-	Entries bool `json:"entries,omitzero"`
+	Entries bool   `json:"entries,omitzero"`
+	Request []byte `json:"request,omitempty"` // see Server.Ask
 }
 
 // handshakeReply is the response to a handshakeRequest.
@@ -53,6 +54,9 @@ type handshakeReply struct {
 	Refused string    `json:"refused,omitempty"` // why the caller is refused
 	Soon    bool      `json:"soon,omitzero"`     // a refusal is temporary, and the caller may retry immediately
 	Stands  nodeState `json:"stands"`            // the node's state, if the caller polled it
+
+	Answer    []byte `json:"answer,omitempty"` // to handshakeRequest.Request
+	HasAnswer bool   `json:"has_answer,omitzero"`
 
 	rtt         time.Duration // round-trip time, measured by the caller
 	receiveTime time.Time     // when the reply arrived

@@ -39,6 +39,7 @@ type membership struct {
 	self          identity
 	newestPeerLog logPosition // end of the newest log among the non-leaders that replied during rejoin
 	hasLog        bool        // the folder holds a log
+	hasEarlierID  bool        // the folder has no log, and its ID is from an earlier start
 	runStarted    bool        // the run has started, on this node or another
 	raft          *raft.Raft  // nil until raft has started
 	closed        bool
@@ -83,7 +84,7 @@ func newMembership(cfg *Config, s storage) (*membership, error) {
 	default: // a folder without a log is new, but its identity file may show that the run has started
 		m.self, m.runStarted = newIdentity(cfg.Node, cfg.Formats.Newest), cfg.Joins || err == nil && stored.Server != cfg.Node
 	}
-	return m, nil
+	return m, m.adoptFolderID()
 }
 
 // setRaft records that raft has started.
@@ -116,8 +117,8 @@ func (m *membership) newHandshake(to string) handshakeRequest {
 	return handshakeRequest{peerIdentity: m.identityLocked(), To: to, At: m.ownAddress()}
 }
 
-// handleHandshake validates another node's handshake request and returns the reply.
-func (m *membership) handleHandshake(c *handshakeRequest) handshakeReply {
+// describeSelf returns this node's identity and state, or the refusal of a handshake request.
+func (m *membership) describeSelf(c *handshakeRequest) handshakeReply {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := handshakeReply{peerIdentity: m.identityLocked(), Soon: m.closed || m.self.Server == ""}

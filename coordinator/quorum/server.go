@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -42,6 +43,10 @@ type Config struct {
 	ErrSnapshotFormat error
 	// Fail shuts down the node. It is called, possibly more than once, after a fatal error.
 	Fail func(error)
+	// Answer handles the request of another node's Server.Ask. It may be nil.
+	Answer func(request []byte) ([]byte, error)
+	// IsObsolete reports whether the folder's log, which has no snapshot, may be discarded. It may be nil.
+	IsObsolete func(commands iter.Seq[*raft.Log]) bool
 
 	// For tests. Zero values select the defaults.
 	Trailing uint64                      // number of log entries to keep before a snapshot
@@ -61,6 +66,7 @@ type Server struct {
 	fsm             *trackingFSM       // nil until Start
 	pendingBarriers sync.WaitGroup     // counts the Barrier calls that raft has not answered yet
 	slowDiskLogged  bool               // the warning about a slow disk has been logged
+	hasDiscardedLog bool
 }
 
 // Open opens the storage of a node.
@@ -69,18 +75,29 @@ func Open(cfg Config) (*Server, error) {
 		cfg.Clock = func(t time.Time) time.Time { return t }
 	}
 	s := &Server{cfg: cfg}
-	var err error
-	s.storage, err = openStorage(cfg.Dir, cfg.Formats, cmp.Or(cfg.Segment, logSegmentBytes), cfg.Disk, s.failOnLogError, cfg.Log)
+	err := s.openStorage()
 	if err != nil {
 		return nil, cfg.addBuildHint(err)
 	}
 	if s.membership, err = newMembership(&s.cfg, s.storage); err != nil {
 		return nil, errors.Join(err, s.storage.Close())
 	}
-	if cfg.Network != nil {
+	isObsolete := s.hasObsoleteLog()
+	if s.membership.closed = isObsolete; cfg.Network != nil {
 		cfg.Network.setMembership(s.membership)
 	}
+	if isObsolete {
+		if err := s.discardLog(); err != nil {
+			return nil, errors.Join(err, s.storage.Close())
+		}
+	}
 	return s, nil
+}
+
+func (s *Server) openStorage() (err error) {
+	c := &s.cfg
+	s.storage, err = openStorage(c.Dir, c.Formats, cmp.Or(c.Segment, logSegmentBytes), c.Disk, s.failOnLogError, c.Log)
+	return err
 }
 
 // failOnLogError shuts down a node whose log cannot be written. Raft itself would retry forever,
@@ -155,7 +172,7 @@ func (s *Server) Start(fsm raft.FSM) (err error) {
 			return fmt.Errorf("coordinator: bootstrapping the raft cluster: %w", err)
 		}
 	}
-	return nil
+	return s.membership.removeFolderID()
 }
 
 // trackingFSM wraps the caller's state machine to record the applied index and membership changes.
@@ -212,6 +229,12 @@ func (s *Server) LeaderCh() <-chan bool { return s.raft.LeaderCh() }
 
 // Term returns this server's current raft term.
 func (s *Server) Term() uint64 { return s.raft.CurrentTerm() }
+
+// ReadStoredTerm returns the newest term that Prepare has found, in this node's folder or at its peers.
+func (s *Server) ReadStoredTerm() uint64 {
+	term, _ := s.storage.stable.GetUint64(currentTermKey) //nolint:errcheck // raft reports an unreadable term when it starts
+	return term
+}
 
 // Propose appends an entry to the log; raft retains its bytes. It fails on a follower.
 func (s *Server) Propose(l raft.Log) raft.ApplyFuture { return s.raft.ApplyLog(l, 0) }

@@ -64,7 +64,7 @@ func (b ClientQuery) FilterAndSort(all []ClientStatus) []ClientStatus {
 
 func (c *ClientStatus) matches(words []string) bool {
 	for _, w := range words {
-		if w != strconv.Itoa(int(c.ID)) && !strings.HasPrefix(c.State, w) && !strings.Contains(strings.ToLower(c.Worker), w) {
+		if w != strconv.Itoa(int(c.ID)) && !strings.HasPrefix(c.DescribeState(), w) && !strings.Contains(strings.ToLower(c.Worker), w) {
 			return false
 		}
 	}

@@ -49,7 +49,7 @@ func (s *Status) pageCaption() string {
 // summaryLines summarises the state of the run in a sentence.
 func (s *Status) summaryLines() []string {
 	switch {
-	case s.Stopped != "":
+	case s.Stopped != "" && s.Stall == "":
 		reason := describeStopReason(s.Stopped)
 		return []string{fmt.Sprintf("Finished: %s after version %s and %s.", reason, chart.Count(s.Version), chart.Time(s.Time))}
 	case s.Leader == "":
@@ -265,7 +265,7 @@ func clientTable(s *Status, query ClientQuery) report.Table {
 		oldest = max(oldest, c.Staleness)
 	}
 	for _, c := range found[first:end] {
-		row := textCells(fmt.Sprint(c.ID), c.State, chart.Count(c.Staleness), chart.Count(c.Updates), formatMetric(c.LastLoss),
+		row := textCells(fmt.Sprint(c.ID), c.DescribeState(), chart.Count(c.Staleness), chart.Count(c.Updates), formatMetric(c.LastLoss),
 			chart.Percent(c.Blocked), c.Worker)
 		row[2].Bar = int(100 * c.Staleness / oldest)
 		t.Rows = append(t.Rows, row)

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"math"
 	"net/http"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"weir/replica"
 	"weir/staleness"
 )
 
@@ -51,6 +53,14 @@ var metrics = []metric{
 	gauge("run_time_seconds", "Time elapsed since the run started.", func(m *MetricValues) float64 { return m.Run.Time }),
 	gauge("run_done_ratio", "Progress towards the nearest stop condition.", func(m *MetricValues) float64 { return m.Run.Done }),
 	gauge("run_over", "Whether the run has stopped.", func(m *MetricValues) float64 { return boolToFloat(m.Run.Stopped != "") }),
+	labelledGauge("run_waiting", "1 for the kind of wait in which the leader finds the run.", func(m *MetricValues, set emitFunc) {
+		for _, code := range replica.WaitCodes {
+			set(boolToFloat(m.Run.Wait != nil && m.Run.Wait.Code == code), string(code))
+		}
+	}, "code"),
+	gauge("run_awaited_clients", "Number of clients that the leader waits for.", func(m *MetricValues) float64 {
+		return float64(len(cmp.Or(m.Run.Wait, new(replica.Wait)).Clients))
+	}),
 	counter("versions_total", "Committed model versions.", func(m *MetricValues) uint64 { return m.Run.Version }),
 	labelledCounter("updates_total", "Updates applied by this process, by the ledger's verdict and reason.", func(m *MetricValues, set emitFunc) {
 		for by, n := range m.Verdicts {
@@ -73,7 +83,7 @@ var metrics = []metric{
 		}
 	}, "metric"),
 	labelledGauge("clients", "Number of clients in each state.", func(m *MetricValues, set emitFunc) {
-		for _, state := range []string{Absent, Joined, Idle, Working, Waiting} {
+		for _, state := range []string{Absent, Joined, Idle, Working, Waiting, Finished} {
 			set(float64(m.Clients[state]), state)
 		}
 	}, "state"),

@@ -5,6 +5,7 @@ import (
 	"weir/kind"
 	"weir/problem"
 	"weir/record"
+	"weir/replica"
 	"weir/report"
 )
 
@@ -22,7 +23,8 @@ type Status struct {
 	Stopped   string                 `json:"stopped,omitempty"`
 	Waiting   int                    `json:"waiting,omitzero"`       // clients still needed to start the run; from the leader
 	Awaits    []string               `json:"waits_for,omitempty"`    // workers or clients that the run is stalled on; from the leader
-	Stall     string                 `json:"stall,omitempty"`        // why the run's rules keep the model from changing
+	Stall     string                 `json:"stall,omitempty"`        // Wait as a sentence, unless Awaits explains it
+	Wait      *replica.Wait          `json:"wait,omitempty"`         // why the run stands still; from the leader
 	Model     float64                `json:"initial_model,omitzero"` // fraction of the initial model received; 0 once it is complete
 	Window    int                    `json:"window"`                 // updates in the open window
 
@@ -146,13 +148,14 @@ type WorkerStatus struct {
 
 // ClientStatus is the state of one client.
 type ClientStatus struct {
-	ID        uint32  `json:"id"`
-	Worker    string  `json:"worker"`    // name of the hosting worker; from the leader
-	State     string  `json:"state"`     // absent, joined, idle, working, waiting
-	Staleness uint64  `json:"staleness"` // of a working client's round so far, and otherwise of its last update
-	Updates   uint64  `json:"updates"`   // number of committed updates
-	LastLoss  float64 `json:"last_loss"`
-	Blocked   float64 `json:"blocked_fraction"` // share of the available compute time spent waiting for the network
+	ID        uint32           `json:"id"`
+	Worker    string           `json:"worker"`    // name of the hosting worker; from the leader
+	State     string           `json:"state"`     // absent, joined, idle, working, waiting, finished
+	Standing  replica.Standing `json:"standing"`  // also says whether an absent client may return
+	Staleness uint64           `json:"staleness"` // of a working client's round so far, and otherwise of its last update
+	Updates   uint64           `json:"updates"`   // number of committed updates
+	LastLoss  float64          `json:"last_loss"`
+	Blocked   float64          `json:"blocked_fraction"` // share of the available compute time spent waiting for the network
 }
 
 // Report is the status that a node shares with the other nodes. A leader's report includes what
@@ -163,6 +166,7 @@ type Report struct {
 	Done    float64        `json:"done,omitzero"`
 	Waiting int            `json:"waiting,omitzero"`
 	Awaits  []string       `json:"waits_for,omitempty"`
+	Wait    *replica.Wait  `json:"wait,omitempty"`
 	Workers []WorkerStatus `json:"workers,omitempty"`
 	Alarms  []Alarm        `json:"alarms,omitempty"`
 }
@@ -173,6 +177,7 @@ func (s *Status) MergeLeaderReport(r *Report) {
 		s.Version, s.Time, s.Done = r.Node.Version, max(s.Time, r.Time), max(s.Done, r.Done)
 	}
 	s.Waiting, s.Awaits, s.Workers = r.Waiting, r.Awaits, r.Workers
+	s.SetWait(r.Wait)
 	for _, w := range r.Workers {
 		for _, client := range w.Clients {
 			if int(client) < len(s.Clients) {
@@ -180,6 +185,27 @@ func (s *Status) MergeLeaderReport(r *Report) {
 			}
 		}
 	}
+}
+
+// SetWait records why the run stands still. A client whose round is kept open without a worker shows as absent.
+func (s *Status) SetWait(w *replica.Wait) {
+	if s.Wait = w; w == nil || w.Code == replica.WaitForStart || w.Code == replica.WaitForRound {
+		return
+	}
+	s.Stall = w.String()
+	for _, id := range w.Clients {
+		if int(id) < len(s.Clients) && s.Clients[id].Standing == replica.Present {
+			s.Clients[id].State = Absent
+		}
+	}
+}
+
+// DescribeState returns the client's state, or the more precise standing of an absent client.
+func (c *ClientStatus) DescribeState() string {
+	if c.Standing == replica.Excluded || c.Standing == replica.Retired {
+		return string(c.Standing)
+	}
+	return c.State
 }
 
 // SetWorker records the worker that hosts a client, and marks the client as joined if the run has not
@@ -196,7 +222,7 @@ const (
 	RoleLeader    = "leader"
 	RoleFollower  = "follower"
 	RoleCandidate = "candidate"
-	RoleLearner   = "learner"  // receives the log, and has no vote yet
+	RoleLearner   = "learner"  // receives the log, and has no vote yet, or still copies saved models
 	RoleGone      = "gone"     // unreachable
 	RoleCutOff    = "cut off"  // responds to the operator, but is partitioned from the other nodes
 	RoleStarting  = "starting" // reading its log, or waiting for the other nodes
@@ -205,9 +231,10 @@ const (
 
 // The states of a client.
 const (
-	Absent  = "absent"
-	Joined  = "joined" // its worker is connected, but the run has not started
-	Idle    = "idle"
-	Working = "working"
-	Waiting = "waiting" // its update is waiting for the window to close
+	Absent   = "absent"
+	Joined   = "joined" // its worker is connected, but the run has not started
+	Idle     = "idle"
+	Working  = "working"
+	Waiting  = "waiting"  // its update is waiting for the window to close
+	Finished = "finished" // its script has ended, or its privacy budget is used
 )

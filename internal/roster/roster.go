@@ -1,4 +1,4 @@
-// Package roster decides which clients stay in a run, and whether the run can continue with them.
+// Package roster decides which clients stay in a run.
 // A client leaves if its rounds keep failing, if its updates keep exceeding aggregate.max_norm, or if
 // it is exhausted: it has used its privacy budget, or its script has ended. The package is pure:
 // a simulation and a cluster's leader tell it what happened, and carry out what it decides.
@@ -10,7 +10,6 @@ package roster
 import (
 	"weir/client"
 	"weir/ledger"
-	"weir/privacy"
 )
 
 // Roster holds the clients' recent offences. The zero value has none.
@@ -88,6 +87,14 @@ func (r *Roster) countExcludedForSize() (n int) {
 	return n
 }
 
+// RestoreExclusion takes over an exclusion for oversized updates from the log.
+func (r *Roster) RestoreExclusion(id uint32) {
+	if r.Oversized == nil {
+		r.Oversized = map[uint32]Oversize{}
+	}
+	r.Oversized[id] = Oversize{IsExcluded: true}
+}
+
 // Readmit clears the record of a client's oversized updates.
 func (r *Roster) Readmit(id uint32) { delete(r.Oversized, id) }
 
@@ -103,47 +110,4 @@ func IsBeyondBudget(round uint64, paidRounds int) bool { return round > uint64(p
 // NewDeparture returns the command by which an exhausted client leaves.
 func NewDeparture(id uint32, now int64) ledger.Command {
 	return ledger.Command{Kind: ledger.Leave, Time: now, Client: id, Why: ledger.LeftExhausted}
-}
-
-// ResolveExhaustion returns the command that a run needs because of its exhausted clients, if it needs
-// one. A window that the others cannot fill is committed as it is, unless that would weaken privacy.
-// The run stops once no version can follow.
-func (r *Roster) ResolveExhaustion(
-	state *ledger.Ledger, isExhausted func(id uint32) bool, p privacy.Config,
-) (c ledger.Command, isNeeded bool) {
-	_, isSample := p.Sample()
-	// Finished scripts wait for the end of the run, so it does not idle until stop.time.
-	hasDeadline := state.WillCommitByTime() || isSample && state.CanAdvanceByTime()
-	if state.Stopped() != "" || state.Sealed() || r.canAnyTrain(state, isExhausted, hasDeadline) {
-		return c, false
-	}
-	hasExhausted := false
-	for id := range uint32(state.Clients()) {
-		hasExhausted = hasExhausted || isExhausted(id)
-	}
-	switch {
-	case !hasExhausted:
-		return c, false
-	case isSample:
-		return ledger.Command{Kind: ledger.Stop, Why: ledger.StoppedByBudget}, true
-	case state.Gathered() > 0 && !p.Enabled():
-		return ledger.Command{Kind: ledger.Flush, Seq: state.Version() + 1}, true
-	}
-	return ledger.Command{Kind: ledger.Stop, Why: ledger.StoppedByScripts}, true
-}
-
-// canAnyTrain reports whether a run from which exhausted clients have left can go on. A client that
-// is merely absent may return, so the run waits for it.
-func (r *Roster) canAnyTrain(state *ledger.Ledger, isExhausted func(id uint32) bool, hasDeadline bool) bool {
-	// A present client that has no round is in a window that is not full, or it rests. Unless a deadline
-	// commits the window, the client waits for other clients.
-	canAdvance := !state.Started() || hasDeadline || state.AwaitsSelection()
-	for id := range uint32(state.Clients()) {
-		standing, isRetired := state.Standing(id), state.Samples(id) == 0
-		mayReturn := !standing.Present && !isExhausted(id) && !isRetired && !r.IsExcluded(id)
-		if standing.Awaited || standing.Present && canAdvance || mayReturn {
-			return true
-		}
-	}
-	return false
 }

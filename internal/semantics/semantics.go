@@ -162,4 +162,11 @@ const (
 	CorrectedMethodNames Behaviour = Release060
 	// AutoWindow provides aggregate.window: auto.
 	AutoWindow Behaviour = Release060
+	// LoggedStandings logs why a client has left. The run goes on, or ends, without clients that cannot
+	// return, and its record names the versions that lack absent ones.
+	LoggedStandings Behaviour = Release060
+	// ResumedFailures lets a cluster resume after an error of its trainer or rule.
+	ResumedFailures Behaviour = Release060
+	// IdleClientsExpire takes an idle client out of a simulation when its lease expires in an outage.
+	IdleClientsExpire Behaviour = Release060
 )

@@ -12,6 +12,7 @@ import (
 	"weir/cli/internal/display"
 	"weir/cli/internal/flower"
 	"weir/cli/local"
+	"weir/internal/semantics"
 	"weir/internal/supervise"
 	"weir/record"
 	"weir/report"
@@ -28,6 +29,9 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	opt.Machine.Logs, opt.Machine.Warn = filepath.Join(j.Dir, "trainers"), opt.Warn
 	opt.Rows, opt.Sync, opt.Keep = j.Record, j.Record.Sync, j.Record.Keep
 	opt.Checkpoint, opt.Resume = j.checkpointPath(), j.resumed
+	if s, _, err := record.ReadSummary(j.Dir); err == nil {
+		opt.ReadmitsClients = s.StoppedBy == "error" && semantics.Has(j.Config.Rules(), semantics.ResumedFailures)
+	}
 	var loaded *record.Loaded
 	var finish error
 	app := flower.Run{IsResumed: j.resumed, IsSimulated: true, Print: opt.Machine.Print}

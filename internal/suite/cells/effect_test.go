@@ -51,6 +51,7 @@ var withoutEffect = map[string]string{
 	"local.optimizer=sgd":         "it is the only choice",
 	"compress.budget(ef21)":       "it limits memory, and must change no result",
 	"compress.down.format=packed": "it is lossless, and changes only the bytes",
+	"aggregate.wait_for_all=true": "it matters only when a client is absent or fails",
 	"selection.kind=all":          "it needs every client to train, and then no kind has a choice to make",
 }
 

@@ -2,8 +2,10 @@ package cells
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"weir/kind"
@@ -13,7 +15,10 @@ import (
 // LoggedSelection takes the path of selection.kind program through the ledger and the log, without another
 // process, which a test's virtual clock could not wait for. It prefers large losses and long rests, and its
 // state makes every third call prefer the opposite.
-type LoggedSelection struct{ Delay time.Duration }
+type LoggedSelection struct {
+	Delay     time.Duration
+	FailsFrom *atomic.Uint64 // the version from which calls fail; nil or 0 for never
+}
 
 func init() {
 	selection.Rules.Add(kind.Kind[selection.Rule]{Name: "logged", Doc: "a selection program in this process", Default: LoggedSelection{}})
@@ -24,7 +29,9 @@ func (LoggedSelection) New() selection.Selector { return nil }
 
 // Select implements selection.Program.
 func (s LoggedSelection) Select(r *selection.Request) (picks []selection.Pick, state []byte, err error) {
-	time.Sleep(s.Delay)
+	if time.Sleep(s.Delay); s.FailsFrom != nil && s.FailsFrom.Load()-1 < r.Version {
+		return nil, nil, errors.New("typo")
+	}
 	for id, isIdle := range r.Column(selection.IdleColumn) {
 		score := float64(r.Version) - r.Column(selection.VersionColumn)[id]
 		if loss := r.Column(selection.LossColumn)[id]; !math.IsNaN(loss) {
