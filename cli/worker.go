@@ -63,7 +63,7 @@ responds and --dir belongs to a finished run, or to another config.
 
 Pending updates lie in --dir. A worker that was killed resumes when it is restarted with the same folder. Ctrl-C or SIGTERM
 stops it cleanly: its clients finish their rounds, for at most --drain, and leave the run, which continues without them. A
-second signal stops it at once.
+synchronous round first waits 10 s, in case the other workers stop too. A second signal stops the worker at once.
 
 A worker runs at the speed of its machine. With --emulate it is slowed down to the machines and links in the config;
 clients.dropout has no effect.

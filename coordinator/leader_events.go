@@ -39,6 +39,7 @@ func (l *leader[T]) withLockedState(do func(s *replica.State[T])) {
 // leader's own state is then consistent. Processing an event can raise alarms, queue notifications
 // and exclude a client. Only the leader loop may call it.
 func (l *leader[T]) processEventsLocked() *replica.State[T] {
+	l.observer.isFinished = l.finishProposed || l.n.state.Finished
 	for i := range l.pendingEvents.effects {
 		l.processEffectLocked(&l.pendingEvents.effects[i])
 	}

@@ -20,8 +20,8 @@ func TestGroupTableRegistersAGroupAsOneClient(t *testing.T) {
 			cfg: cfg, log: zap.NewNop(), sessions: newTestSessions(cfg), failures: new(failureTracker), members: map[uint32]*groupMember{},
 		}
 		for id := range uint32(3) {
-			if len(groups.planStartLocked()) > 0 || (cfg.Run.Clients.Count - len(groups.members)) != 3-int(id) {
-				t.Fatalf("with %d members, the run starts or %d are missing", id, (cfg.Run.Clients.Count - len(groups.members)))
+			if len(groups.planStartLocked()) > 0 || len(groups.members) != int(id) {
+				t.Fatalf("with %d members, the run starts or counts %d", id, len(groups.members))
 			}
 			groups.renewMemberLocked(s, &protocol.Hello{
 				Clients: []protocol.Member{{Client: id, Samples: 10}},

@@ -184,7 +184,7 @@ type clockOffset struct {
 // addClockSampleLocked refines a machine's clock offset with one request-reply sample, and queues
 // the estimate for the log when due.
 func (o *machineObserver[T]) addClockSampleLocked(who workerProcessKey, e protocol.Exchange) {
-	if e.Time <= 0 {
+	if e.Time <= 0 || o.isFinished {
 		return
 	}
 	c := o.clockOffsets[who]

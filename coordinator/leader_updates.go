@@ -327,7 +327,7 @@ func (q *updateQueue[T]) takeNextEvent() (u *update, tick bool, now int64) {
 		}
 		newestRound, arrives := k.Seq, s.Clients[i].Assigned+s.Fleet.Compute(i, k.Seq)
 		if isPaced {
-			if u := q.earlyUpdates[clientRound{i, k.Seq}]; u == nil || u.report.Void == 0 { // a failing client may start no further round
+			if u := q.earlyUpdates[clientRound{i, k.Seq}]; u == nil || u.rejectionReason == ledger.None { // a failing client may start no further round
 				newestRound++
 			}
 			if k.Seq > 1 { // the round began when the client's last update reached the ledger

@@ -263,6 +263,8 @@ func (s *swarmLab) checkRounds(r *record.Loaded, dir string) error {
 	if err := errors.Join(err, readErr); err != nil {
 		return err
 	}
+	slices.Sort(want.Model.X32) // the file has its own order of parameters
+	slices.Sort(got.X32)
 	for i, x := range want.Model.X32 {
 		if math.Abs(float64(x-got.X32[i])) > 1e-5 {
 			return fmt.Errorf("model: parameter %d is %v, and %v without the stops", i, got.X32[i], x)

@@ -253,7 +253,8 @@ func (s *swarmLab) play() error {
 	if err := s.awaitEnd(); err != nil {
 		return err
 	}
-	if s.typo.from.Store(0); strings.Contains(s.readStatus().Stopped, "typo") {
+	s.typo.from.Store(0)
+	if why := s.readStatus().Stopped; s.plan.Typo != "" && (strings.Contains(why, "typo") || strings.Contains(why, "does not disclose")) {
 		return s.resume("corrected")
 	}
 	if s.plan.Extends && !s.cfg.Privacy.Enabled() && s.readStatus().Stopped == "versions" {

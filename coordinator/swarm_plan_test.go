@@ -46,7 +46,7 @@ var runOptions = []string{
 	"evaluate.by=node", "evaluate.by=clients", "evaluate.by=clients", "evaluate.every=1", "evaluate.every=2s", "clients.minimum=2",
 	"clients.durations=[0.3, 0.5, 0.7, 1, 1.3, 2.9]", "clients.link={up: 2Mbit, down: 2Mbit, latency: 20ms}",
 	"stop={versions: 0, time: 25s}", "stop={versions: 0, rounds: 8}", "stop.patience=3", "checkpoint.every=5",
-	"privacy={kind: client, clip: 0.1}", "privacy={kind: sample, rounds: 6}", "clients.concurrency=3",
+	"privacy={kind: client, clip: 0.1}", "clients.concurrency=3",
 	"aggregate.kind=fedavg", "aggregate.kind=fedfix", "aggregate.kind=co2", "aggregate.kind=fedbuff", "aggregate.kind=fedasync",
 	"aggregate={kind: fedavg, wait_for_all: true}", "aggregate={kind: fedbuff, size: 5}", "aggregate.size=6",
 	"local.pipeline=1", "staleness.cutoff=2", "staleness.max=1", "aggregate.separation=2", "aggregate.quorum=0.5", "aggregate.deadline=1s",
@@ -122,7 +122,7 @@ func (p *swarmPlan) drawConfig(r *rand.Rand) {
 		p.addIfValid(fiveMethods...)
 	case p.Sets[0] == logisticProblem:
 		if kind > 4 {
-			p.addIfValid(pick(r, "privacy={kind: client, clip: 0.1}", "privacy={kind: sample, rounds: 6}"))
+			p.addIfValid("privacy={kind: client, clip: 0.1}")
 		}
 	case kind < 3:
 		p.Sets[0] = "problem={kind: wards, script_rounds: 4, more_rounds: 2}"

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -115,5 +116,6 @@ func playPlan(t *testing.T, p swarmPlan) (outcomes []string, err error) {
 		}
 		outcomes = s.outcomes
 	})
+	runtime.GC() // pools keep the buffers of snapshots for two cycles, so the heap would grow with every plan
 	return outcomes, err
 }
