@@ -40,6 +40,9 @@ func (s *swarmLab) awaitEnd() error {
 		if err != nil || len(running) == 0 {
 			return err
 		}
+		if err := s.checkExclusion(); err != nil {
+			return err
+		}
 		status := s.readStatus()
 		if status.Version > version {
 			version, progressed, waitingSince = status.Version, time.Now(), time.Now()
@@ -57,6 +60,29 @@ func (s *swarmLab) awaitEnd() error {
 			return fmt.Errorf("hang: %v at version %d, stopped by %q, after %d remedies; wait: %v", running, version, status.Stopped, remedies, wait)
 		}
 	}
+}
+
+// checkExclusion checks once that the exclusion of client 1, whose updates a plan may spoil, outlasts its leader.
+func (s *swarmLab) checkExclusion() error {
+	readStanding := func() replica.Standing {
+		if n := s.findStatus(s.findLeader()); n != nil && n.findSessions() != nil && n.runStatus().Stopped == "" {
+			if clients := n.clientStatuses(); len(clients) > 1 {
+				return clients[1].Standing
+			}
+		}
+		return ""
+	}
+	if s.hasSeenExclusion || s.plan.Exits || s.plan.harmsWorkers() || readStanding() != replica.Excluded {
+		return nil
+	}
+	leader := s.findLeader()
+	s.hasSeenExclusion = true
+	s.kill(leader)
+	s.startProcesses(leader)
+	if pollUntil(protocol.Lease, func() bool { return readStanding() == replica.Present }) {
+		return errors.New("failover: a new leader has readmitted client 1")
+	}
+	return nil
 }
 
 // listUnfinished returns the processes that have yet to finish the run.
@@ -207,10 +233,7 @@ func (s *swarmLab) checkResults(r *record.Loaded, files map[string]string) error
 	if m, has := r.Summary.Metrics[s.cfg.Checkpoint.Best]; has && (r.Summary.BestModel == nil || r.Summary.BestModel.Version != m.AtBestVersion) {
 		return fmt.Errorf("results: the best model is %+v, not that of version %d", r.Summary.BestModel, m.AtBestVersion)
 	}
-	harmsWorkers := s.plan.hasFault(func(kind string) bool {
-		return strings.Contains(kind, "worker") || strings.Contains(kind, "everything")
-	})
-	if !harmsWorkers && strings.Contains(fmt.Sprint(r.Summary.Warnings), "no worker has evaluated") {
+	if !s.plan.harmsWorkers() && strings.Contains(fmt.Sprint(r.Summary.Warnings), "no worker has evaluated") {
 		return errors.New("results: the final model was not evaluated")
 	}
 	return nil

@@ -40,8 +40,8 @@ type swarmLab struct {
 	fullDisks sync.Map // by node
 	resumes   atomic.Bool
 
-	hasWiped, hasRetired bool
-	outcomes             []string
+	hasWiped, hasRetired, hasSeenExclusion bool
+	outcomes                               []string
 }
 
 // typo makes one of the user's functions fail from a version on.
@@ -239,6 +239,9 @@ func (s *swarmLab) play() error {
 	if s.startProcesses(s.ids...); s.plan.Lossy {
 		s.net.SetFaults(faults)
 	}
+	if s.plan.FirstStart == "nodes first" {
+		sleepMs(3000)
+	}
 	for i, name := range sorted(s.hosted) {
 		sleepMs(min(i, 1) * s.plan.StartGapMs)
 		s.startProcesses(name)
@@ -258,14 +261,14 @@ func (s *swarmLab) play() error {
 		return s.resume("corrected")
 	}
 	if s.plan.Extends && !s.cfg.Privacy.Enabled() && s.readStatus().Stopped == "versions" {
-		return s.resume("extended", "stop.versions=30")
+		return s.resume("extended", fmt.Sprint("stop.versions=", s.cfg.Stop.Versions+10))
 	}
 	return nil
 }
 
 func (s *swarmLab) failFirstStart() {
 	switch last := len(s.ids) - 1; s.plan.FirstStart {
-	case "":
+	case "", "nodes first":
 		return
 	case "interrupted": // the last node founds the cluster while the others sleep between two polls
 		s.startProcesses(s.ids[:last]...)

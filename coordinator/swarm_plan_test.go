@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 
 	"weir/config"
@@ -21,7 +22,7 @@ type swarmPlan struct {
 	Extends     bool   `json:",omitempty"` // the finished run is resumed with more versions
 	IsPlanned   bool   `json:",omitempty"` // all faults are planned stops
 	WrongGroups bool   `json:",omitempty"` // the sites' groups are not those of the config
-	FirstStart  string `json:",omitempty"` // "interrupted", or "wrong config"
+	FirstStart  string `json:",omitempty"` // "nodes first", "interrupted", or "wrong config"
 	StartGapMs  int    `json:",omitempty"` // between the starts of two workers
 	Typo        string `json:",omitempty"` // the function that fails from TypoVersion on, until the run is resumed
 	TypoVersion uint64 `json:",omitempty"`
@@ -39,12 +40,15 @@ type swarmFault struct {
 
 var swarmBase = []string{"problem={kind: wards}", "clients.count=6", "stop.versions=20", "evaluate.every=7"}
 
-const logisticProblem = "problem={model: {kind: logistic}}"
+const (
+	logisticProblem = "problem={model: {kind: logistic}}"
+	fixedDurations  = "clients.durations=[0.3, 0.5, 0.7, 1, 1.3, 2.9]"
+)
 
 // runOptions are the settings that package cells does not vary, or that often meet a fault.
 var runOptions = []string{
 	"evaluate.by=node", "evaluate.by=clients", "evaluate.by=clients", "evaluate.every=1", "evaluate.every=2s", "clients.minimum=2",
-	"clients.durations=[0.3, 0.5, 0.7, 1, 1.3, 2.9]", "clients.link={up: 2Mbit, down: 2Mbit, latency: 20ms}",
+	fixedDurations, "clients.link={up: 2Mbit, down: 2Mbit, latency: 20ms}",
 	"stop={versions: 0, time: 25s}", "stop={versions: 0, rounds: 8}", "stop.patience=3", "checkpoint.every=5",
 	"privacy={kind: client, clip: 0.1}", "clients.concurrency=3",
 	"aggregate.kind=fedavg", "aggregate.kind=fedfix", "aggregate.kind=co2", "aggregate.kind=fedbuff", "aggregate.kind=fedasync",
@@ -126,10 +130,17 @@ func (p *swarmPlan) drawConfig(r *rand.Rand) {
 		}
 	case kind < 3:
 		p.Sets[0] = "problem={kind: wards, script_rounds: 4, more_rounds: 2}"
+		p.addIfValid(pick(r, nil, []string{"evaluate.by=clients", "stop.versions=100"})...)
 	case kind == 3:
 		p.Sets[0] = fmt.Sprintf("problem={kind: wards, script_rounds: %d}", pick(r, 0, 12))
 		p.addIfValid(fmt.Sprintf("aggregate={secure: true, groups: %d}", pick(r, 1, 2)))
-		p.WrongGroups = r.IntN(4) == 0
+		if p.WrongGroups = r.IntN(3) == 0; p.WrongGroups { // so that the stop may fall into the opening
+			p.StartGapMs, p.FirstStart = r.IntN(12), "nodes first"
+		}
+	case kind == 4:
+		p.addIfValid(pick(r, "problem.broken=2", "problem.diverged=true"), "stop.versions=40")
+		p.addIfValid(pick(r, "aggregate.kind=fedavg", "aggregate.kind=co2", "aggregate={kind: fedbuff, size: 6}"))
+		p.addIfValid(pick(r, nil, nil, []string{fixedDurations})...)
 	}
 	if r.IntN(2) == 0 {
 		p.addIfValid("checkpoint.best=variance")
@@ -143,7 +154,9 @@ func (p *swarmPlan) drawConfig(r *rand.Rand) {
 	}
 	if r.IntN(5) == 0 {
 		p.Typo, p.TypoVersion = pick(r, "train", "evaluate", "select", "combine"), pick[uint64](r, 1, 3, 8, 18)
-		p.addIfValid(map[string][]string{"select": {"selection.kind=logged"}, "combine": {aggregationProgram}}[p.Typo]...)
+		p.addIfValid(map[string][]string{
+			"select": {"selection.kind=logged"}, "combine": {aggregationProgram}, "evaluate": pick(r, nil, []string{"evaluate.by=node"}),
+		}[p.Typo]...)
 	}
 }
 
@@ -169,8 +182,10 @@ func isSwarmConfig(sets []string) bool {
 	return err == nil && (!isWards || !cfg.Privacy.Enabled() && cfg.Clients.Capacity() <= 6)
 }
 
-func (p *swarmPlan) hasFault(matches func(kind string) bool) bool {
-	return slices.ContainsFunc(p.Faults, func(f swarmFault) bool { return matches(f.Kind) })
+func (p *swarmPlan) harmsWorkers() bool {
+	return slices.ContainsFunc(p.Faults, func(f swarmFault) bool {
+		return strings.Contains(f.Kind, "worker") || strings.Contains(f.Kind, "everything")
+	})
 }
 
 // listSmaller returns the plans that lack one fault, setting or option of p.

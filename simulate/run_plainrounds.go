@@ -9,6 +9,7 @@ import (
 	"weir/aggregate"
 	"weir/client"
 	"weir/fleet"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/selection"
@@ -243,6 +244,9 @@ func (r *plainRounds[T]) reencodeAfterReset(f *flight[T]) {
 // scheduleArrival schedules the end of an upload that has the given bytes left, or an earlier dropout.
 func (r *plainRounds[T]) scheduleArrival(f *flight[T], bytes int) {
 	at, kind := r.fleet.Through(f.client, r.timeline.now, r.timeline.now+r.fleet.Up(f.client, f.seq, bytes)), uint8(eventUpdateArrived)
+	if at == r.timeline.now && semantics.Has(r.replica.Ledger.Rules(), semantics.IdleClientsExpire) { // even a free upload needs a link
+		at = r.fleet.Through(f.client, at, at+1) - 1
+	}
 	if f.dropoutTime < at {
 		at, kind = max(r.timeline.now, f.dropoutTime), eventDropout
 	}

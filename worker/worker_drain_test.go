@@ -8,7 +8,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// An idle client leaves at once. A client that trains is awaited, but only until the deadline.
+// One heartbeat announces the drain, and one the idle client, which leaves at once.
+// A client that trains is awaited, but only until the deadline.
 func TestDrainWaitsForRoundsUntilItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var wakeAt time.Time
@@ -18,7 +19,7 @@ func TestDrainWaitsForRoundsUntilItsDeadline(t *testing.T) {
 			expediteHeartbeat: func() { heartbeats++ },
 		}
 		idle, training := &hostedClient[float64]{}, &hostedClient[float64]{round: &activeRound[float64]{inPool: true}}
-		if !d.start([]*hostedClient[float64]{idle, training}) || !d.isActive() || d.advance() || !idle.hasLeft || heartbeats != 1 {
+		if !d.start([]*hostedClient[float64]{idle, training}) || !d.isActive() || d.advance() || !idle.hasLeft || heartbeats != 2 {
 			t.Fatalf("the idle client has left: %v, after %d heartbeats", idle.hasLeft, heartbeats)
 		}
 		if time.Sleep(time.Until(wakeAt)); !d.advance() || training.hasLeft {
