@@ -166,6 +166,26 @@ func (s *swarmLab) applyRemedy(w *replica.Wait) error {
 	return nil
 }
 
+// checkRecordIsFinal restarts the leader of some finished runs. Their records must stay as they are.
+func (s *swarmLab) checkRecordIsFinal() error {
+	if s.plan.Exits || len(s.nodes) < 3 || s.plan.Remedy > 1 {
+		return nil
+	}
+	sleepMs(3000) // for copies of saved models
+	first := s.findLeader()
+	before := s.readFolder(first)
+	for range 2 {
+		s.kill(first)
+		sleepMs(3000)
+		s.startProcesses(first)
+		sleepMs(5000)
+	}
+	if !maps.Equal(before, s.readFolder(first)) {
+		return errors.New("final: a restart has changed a finished record")
+	}
+	return nil
+}
+
 // readFolder returns the content of every file of a node's record.
 func (l *lab) readFolder(id string) map[string]string {
 	files := map[string]string{}
@@ -263,6 +283,9 @@ func (s *swarmLab) checkRounds(r *record.Loaded, dir string) error {
 	w, _ := s.cfg.Problem.Config.(wards)
 	f, isFedAvg := s.cfg.Aggregate.Policy.(aggregate.FedAvg)
 	k, u := &s.cfg.Clients, r.Summary.Updates
+	if f.WaitForAll && !s.hasRetired && strings.Contains(fmt.Sprint(r.Summary.Warnings), "without some sites") {
+		return fmt.Errorf("rounds: despite aggregate.wait_for_all: %s", r.Summary.Warnings)
+	}
 	if !isFedAvg || f.Deadline > 0 || f.Quorum > 0 || s.cfg.InFlight() < k.Capacity() || k.Minimum+k.Maximum > 0 || w.Rounds > 0 ||
 		s.cfg.Aggregate.Secure || s.cfg.Privacy.Enabled() || u.Refused+u.Late > 0 {
 		return nil

@@ -157,6 +157,7 @@ func (s *swarmLab) configureNode(c *Config) {
 	c.receiveStatus = func(n web.Node) { s.statuses.Store(id, n) }
 	c.freeDiskSpace = func(string) uint64 { return 1 << 40 }
 	c.diskWriteHook = func() error {
+		sleepMs(p.DiskMs)
 		if _, isFull := s.fullDisks.Load(id); isFull {
 			return syscall.ENOSPC
 		}
@@ -263,7 +264,7 @@ func (s *swarmLab) play() error {
 	if s.plan.Extends && !s.cfg.Privacy.Enabled() && s.readStatus().Stopped == "versions" {
 		return s.resume("extended", fmt.Sprint("stop.versions=", s.cfg.Stop.Versions+10))
 	}
-	return nil
+	return s.checkRecordIsFinal()
 }
 
 func (s *swarmLab) failFirstStart() {

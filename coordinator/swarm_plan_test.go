@@ -24,6 +24,7 @@ type swarmPlan struct {
 	WrongGroups bool   `json:",omitempty"` // the sites' groups are not those of the config
 	FirstStart  string `json:",omitempty"` // "nodes first", "interrupted", or "wrong config"
 	StartGapMs  int    `json:",omitempty"` // between the starts of two workers
+	DiskMs      int    `json:",omitempty"` // the time of a write to a node's log
 	Typo        string `json:",omitempty"` // the function that fails from TypoVersion on, until the run is resumed
 	TypoVersion uint64 `json:",omitempty"`
 	Remedy      int    `json:",omitempty"` // chooses among the ways out of a wait
@@ -95,7 +96,7 @@ func drawPlan(seed uint64) swarmPlan {
 	p := swarmPlan{
 		Sets: append(slices.Clone(swarmBase), fmt.Sprint("seed=", seed)), Nodes: pick(r, 1, 1, 3), Spills: oneIn(4), Snapshots: oneIn(2),
 		Drains: oneIn(2), Records: oneIn(2), IsPlanned: oneIn(8), StartGapMs: pick(r, 0, 0, 0, r.IntN(8), r.IntN(8000)), Remedy: r.IntN(6),
-		FirstStart: pick(r, "interrupted", "wrong config", "", "", "", "", "", "", "", "", "", ""),
+		FirstStart: pick(r, "interrupted", "wrong config", "", "", "", "", "", "", "", "", "", ""), DiskMs: pick(r, 0, r.IntN(40)),
 	}
 	if oneIn(5) {
 		p.Sets[0] = logisticProblem
@@ -121,7 +122,7 @@ func drawPlan(seed uint64) swarmPlan {
 }
 
 func (p *swarmPlan) drawConfig(r *rand.Rand) {
-	switch kind := r.IntN(7); {
+	switch kind := r.IntN(8); {
 	case kind == 0:
 		p.addIfValid(fiveMethods...)
 	case p.Sets[0] == logisticProblem:
@@ -135,14 +136,17 @@ func (p *swarmPlan) drawConfig(r *rand.Rand) {
 		p.Sets[0] = fmt.Sprintf("problem={kind: wards, script_rounds: %d}", pick(r, 0, 12))
 		p.addIfValid(fmt.Sprintf("aggregate={secure: true, groups: %d}", pick(r, 1, 2)))
 		if p.WrongGroups = r.IntN(3) == 0; p.WrongGroups { // so that the stop may fall into the opening
-			p.StartGapMs, p.FirstStart = r.IntN(12), "nodes first"
+			p.StartGapMs, p.DiskMs, p.FirstStart = r.IntN(12), 1+r.IntN(10), "nodes first"
 		}
+	case kind == 5:
+		p.addIfValid("aggregate={kind: fedavg, wait_for_all: true}")
 	case kind == 4:
 		p.addIfValid(pick(r, "problem.broken=2", "problem.diverged=true"), "stop.versions=40")
 		p.addIfValid(pick(r, "aggregate.kind=fedavg", "aggregate.kind=co2", "aggregate={kind: fedbuff, size: 6}"))
 		p.addIfValid(pick(r, nil, nil, []string{fixedDurations})...)
 	}
 	if r.IntN(2) == 0 {
+		p.addIfValid("checkpoint.every=2")
 		p.addIfValid("checkpoint.best=variance")
 		p.addIfValid("checkpoint.best=test_accuracy")
 	}
@@ -184,7 +188,7 @@ func isSwarmConfig(sets []string) bool {
 
 func (p *swarmPlan) harmsWorkers() bool {
 	return slices.ContainsFunc(p.Faults, func(f swarmFault) bool {
-		return strings.Contains(f.Kind, "worker") || strings.Contains(f.Kind, "everything")
+		return strings.Contains(f.Kind, "worker") || strings.Contains(f.Kind, "everything") || f.Kind == "cut leader" && p.Nodes == 1
 	})
 }
 
@@ -204,7 +208,7 @@ func (p *swarmPlan) listSmaller() (all []swarmPlan) {
 		add(func(q *swarmPlan) { q.Sets = slices.Delete(q.Sets, i, i+1) })
 	}
 	add(func(q *swarmPlan) { q.Nodes = 1 })
-	add(func(q *swarmPlan) { q.Lossy = false })
+	add(func(q *swarmPlan) { q.Lossy, q.DiskMs = false, 0 })
 	add(func(q *swarmPlan) { q.Spills, q.Snapshots = false, false })
 	add(func(q *swarmPlan) { q.Exits, q.Extends = false, false })
 	add(func(q *swarmPlan) { q.FirstStart, q.StartGapMs = "", 0 })
