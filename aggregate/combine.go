@@ -72,9 +72,11 @@ func (Sum) WeightFactor(Arrival) float64 { return 1 }
 // the individual updates. The struct holds only the settings: the ledger buffers the updates, and
 // the simulator or the coordinator calls the program.
 type ByProgram struct {
-	Command []string      `yaml:"command" example:"[python, median.py]" doc:"command line of the aggregation program; by default problem.command"`
-	Folder  kind.Path     `yaml:"folder" doc:"working directory of the aggregation program; by default the config's folder"`
-	Timeout kind.Duration `yaml:"timeout" doc:"timeout for aggregating one version, after which the program counts as hung; 0 is no limit"`
+	Command []string       `yaml:"command" example:"[python, median.py]" doc:"command line of the aggregation program; by default problem.command"`
+	Folder  kind.Path      `yaml:"folder" method:"-" doc:"working directory of the aggregation program; by default the config's folder"`
+	Timeout kind.Duration  `yaml:"timeout" method:"-" doc:"timeout for aggregating one version, after which the program counts as hung; 0 is no limit"`
+	Name    string         `yaml:"name" doc:"name of the aggregation function in summaries and reports"`
+	Args    map[string]any `yaml:"args" doc:"hyperparameters of the aggregation function"`
 }
 
 var programCombinerKind = kind.Kind[Combiner]{

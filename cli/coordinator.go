@@ -65,6 +65,7 @@ func (c *coordinatorCmd) Run(ctx context.Context, term console.Terminal) error {
 		RecordFrames: c.Record == "frames", Stay: c.Stay, Resume: c.Resume, AwaitsWorkers: c.Job,
 		Log: c.newLogger(term.Err, c.JSONLog), OwnProcess: true,
 	}
+	logDescription(node.Log, node.Run)
 	for _, w := range append(cfg.Warnings(), cluster.Warnings()...) {
 		node.Log.Warn(w.Error())
 	}

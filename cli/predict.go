@@ -68,6 +68,8 @@ func (c *predictCmd) Run(ctx context.Context, term console.Terminal) error {
 			c.Machines, all[0].Config.Clients.Count)
 	}
 	progress := display.NewProgress(term.Err, all[0].Config, c.Quiet)
+	progress.PrintMethods(all[0].Config)
+	progress.PrintChoices(all[0].Config.DescribeRun().Choices)
 	p.Progress = progress.TrackSimulations(func(measure.Candidate) float64 { return 1 / float64(len(all)*c.Seeds) })
 	found, err := p.Predict(ctx, all)
 	progress.ClearLine()

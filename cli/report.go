@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,7 +21,7 @@ import (
 )
 
 type reportCmd struct {
-	Dirs   []string `arg:"" name:"dir" help:"Run folders, or addresses such as team:17. The first is the baseline; runs that differ only in their seeds are pooled."`
+	Dirs   []string `arg:"" name:"dir" help:"Run folders, folders of sweeps, or addresses such as team:17. The first is the baseline; runs that differ only in their seeds are pooled."`
 	Target string   `placeholder:"METRIC=VALUE" help:"Compare the time until the mean of five evaluations reaches this value, such as test_accuracy=0.75."`
 	JSON   bool     `name:"json" xor:"form" help:"Print the comparison as JSON. The HTML report is then written only with --out."`
 	CSV    bool     `name:"csv" xor:"form" help:"Print a row for each run as CSV. The HTML report is then written only with --out."`
@@ -52,6 +53,7 @@ func (c *reportCmd) Run(ctx context.Context, term console.Terminal) error {
 			return err
 		}
 	}
+	c.Dirs = expandSweepFolders(c.Dirs)
 	var target *report.Target
 	if c.Target != "" {
 		t, err := report.ParseTarget(c.Target)
@@ -83,6 +85,7 @@ func (c *reportCmd) Run(ctx context.Context, term console.Terminal) error {
 		if err := printMachines(term.Out, comparison.Runs[0], &one.Summary); err != nil {
 			return err
 		}
+		printRecordedDescription(term.Out, &one.Summary)
 	}
 	if r := comparison.Runs[0]; one != nil && c.Target == "" && c.Out == "" && (r.DescribeFailure() == "" || r.Unsettled != "") {
 		if j, err := runfolder.LoadFinished(one); err == nil { // this fails for a config that an earlier build wrote
@@ -92,8 +95,26 @@ func (c *reportCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err := printComparison(term.Out, comparison); err != nil {
 		return err
 	}
+	if one == nil {
+		printRowDescriptions(term.Out, comparison)
+	}
 	_, err = fmt.Fprintf(term.Out, "%s shows more: open it in a browser\n", page)
 	return err
+}
+
+// expandSweepFolders replaces each folder that holds several runs by these runs.
+func expandSweepFolders(dirs []string) (all []string) {
+	for _, dir := range dirs {
+		found, _ := fs.Glob(os.DirFS(dir), "*/versions.csv") //nolint:errcheck // the pattern is valid
+		if len(found) < 2 || runfolder.PathExists(dir, record.ConfigFile) {
+			all = append(all, dir)
+			continue
+		}
+		for _, file := range found {
+			all = append(all, filepath.Join(dir, filepath.Dir(file)))
+		}
+	}
+	return all
 }
 
 // maxPrintedIncidents limits the alarms and events in a printed report. The page has more.

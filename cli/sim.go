@@ -27,6 +27,8 @@ type simCmd struct {
 	JSON   bool   `name:"json" help:"Print the run's summary as JSON."`
 	Resume string `placeholder:"DIR" help:"Resume the run in DIR; takes no CONFIG. A finished run needs a later stop condition, such as --set stop.versions=2000."`
 	Attach []int  `hidden:"" help:"Descriptors of a socket and of shared memory: the program that started weir does the clients' work (trainer/PROTOCOL.md)."`
+
+	Code map[string]string `hidden:"" help:"Digests of what that program serves, by role: trainer, combine, select, and the values that they read."`
 }
 
 func (simCmd) Help() string {
@@ -57,14 +59,14 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	j.RerunCommand = display.FormatCommand("sim", cmp.Or(c.Config, filepath.Join(j.Dir, "config.yaml")), c.Set)
-	j.DataFlag = c.formatDataFlag()
+	j.DataFlag, j.CallerCode = c.formatDataFlag(), c.Code
 	printWarnings(term, j.Config)
 	p := display.NewProgress(term.Err, j.Config, c.Quiet)
 	p.PrintMethods(j.Config)
 	defer func() { j.FlowerServer.Close() }()
 	live := newLiveReportPage(j.Record, p)
 	loaded, result, err := j.Simulate(ctx, simulate.Options{
-		Machine: problem.Machine{Data: c.Data, Attached: c.Attach, Print: p.PrintLine},
+		Machine: c.describeMachine(p),
 		Opened: func(d *problem.Description) {
 			p.PrintDataSummary(d.Source(), d.Partition)
 			p.PrintChoices(append(j.Config.DescribeRun().Choices, d.Choices...))
@@ -119,7 +121,7 @@ func (c *simCmd) openRun() (*runfolder.Run, error) {
 func (c *simCmd) loadNewConfig() (config.Config, error) {
 	isProgram := func(cfg config.Config) bool { _, is := cfg.Problem.Config.(program.Config); return is }
 	cfg, err := flower.LoadConfig(c.Config, c.Set)
-	if _, unreadable := config.ReadFile(c.Config); len(c.Attach) == 0 || unreadable != nil || err == nil && isProgram(cfg) {
+	if _, unreadable := config.ReadFile(c.Config); !c.hasAttachedTrainer() || unreadable != nil || err == nil && isProgram(cfg) {
 		return cfg, err
 	}
 	if cfg, err = config.LoadOver([]string{"problem.kind=program"}, c.Config, c.Set); err == nil && !isProgram(cfg) {
@@ -135,6 +137,9 @@ func (c *simCmd) reopenRun() (*runfolder.Run, error) {
 		return nil, console.Usagef("--resume continues a run with its own config: leave out CONFIG and --out")
 	}
 	if err := runfolder.CheckResumeOverrides(c.Set); err != nil {
+		return nil, err
+	}
+	if err := c.checkResumedRoles(); err != nil {
 		return nil, err
 	}
 	return runfolder.Resume(c.Resume, c.Set)

@@ -249,8 +249,10 @@ func printBundleFiles(out io.Writer, b *bundle.Bundle) error {
 	return err
 }
 
-// printChoices prints a config's warnings, and the settings that weir has chosen for it.
+// printChoices prints a config's warnings, its methods, and the settings that weir has chosen for it.
 func (c *submitCmd) printChoices(term console.Terminal, cfg config.Config) {
 	printWarnings(term, cfg)
-	display.NewProgress(term.Err, cfg, c.Quiet).PrintChoices(cfg.DescribeRun().Choices)
+	p := display.NewProgress(term.Err, cfg, c.Quiet)
+	p.PrintMethods(cfg)
+	p.PrintChoices(cfg.DescribeRun().Choices)
 }

@@ -49,7 +49,7 @@ func printWarnings(term console.Terminal, cfg interface{ Warnings() []error }) {
 // printSummary prints the results of the run and suggests the next command.
 func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, quiet, asJSON bool) error {
 	s := l.Summary
-	for _, w := range s.Warnings {
+	for _, w := range j.ListNewWarnings(&s) {
 		fmt.Fprintf(term.Err, "weir: warning: %s\n", w)
 	}
 	if asJSON {
@@ -106,6 +106,9 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 				console.FormatNumber(c.Best), console.FormatNumber(c.Deviation))
 			break
 		}
+	}
+	for _, change := range l.Code.DescribeChanges() {
+		fmt.Fprintf(out, "  %-19s %s\n", "code", display.ReplaceUnprintable(change))
 	}
 	if b := s.BestModel; b != nil {
 		fmt.Fprintf(out, "  %-19s %s, of version %d\n", "best model", filepath.Join(j.Dir, b.File), b.Version)

@@ -37,12 +37,12 @@ type sweepCmd struct {
 
 func (sweepCmd) Help() string {
 	return `Simulates several configs with several seeds, on all cores, and compares them. It prints the main metrics in which they
-differ, as means ± standard errors over the seeds, and any setting that differs besides the varied ones. The late mean, of the
-last ten evaluations, ranks the configs. report.html has the curves and all metrics. If the output is a file or a pipe, the
+differ, as means ± standard errors over the seeds, and any setting that differs besides the varied ones. The tail mean, over the
+last fifth of the budget, ranks the configs. report.html has the curves and all metrics. If the output is a file or a pipe, the
 table is Markdown; table.tex has it as LaTeX.
 
-The run folders are kept. The same command resumes an interrupted sweep, and skips every finished run whose config and data
-are unchanged.
+The run folders are kept. The same command resumes an interrupted sweep, and skips every finished run whose config, data
+and code are unchanged.
 
 Machines that share the sweep's folder can divide the runs with --shard. See scripts/slurm, and weir launch sweep.
 
@@ -174,6 +174,7 @@ func (c *sweepCmd) writeResults(term console.Terminal, s sweep.Spec, runs []*rec
 		}
 	}
 	if !c.Quiet && !c.JSON {
+		printRowDescriptions(term.Err, comparison)
 		if a, b := findRunsWithOneModel(runs); a != nil {
 			fmt.Fprintf(term.Err, "weir: %s and %s end with the same model, bit for bit: their settings differ in nothing that training uses\n",
 				filepath.Base(a.Dir), filepath.Base(b.Dir))

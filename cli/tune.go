@@ -122,6 +122,8 @@ func (c *tuneCmd) tune(ctx context.Context, term console.Terminal, own config.Co
 		candidates[i] = measure.Candidate{Name: cmp.Or(strings.Join(v.Overrides, " "), unchangedConfigLabel), Config: v.Config}
 	}
 	show := display.NewProgress(term.Err, own, c.Quiet)
+	show.PrintMethods(own)
+	show.PrintChoices(own.DescribeRun().Choices)
 	p := measure.Predictor{
 		Target: target, Machine: problem.Machine{Data: c.Data},
 		Progress: show.TrackSimulations(func(at measure.Candidate) float64 {

@@ -107,6 +107,7 @@ func (c *workerCmd) Run(ctx context.Context, term console.Terminal) error {
 			c.ID, len(clients), cfg.Name)
 	}
 	w.Log.Info("worker starts", zap.String("build", build.Version()), zap.Int("clients", len(clients)))
+	logDescription(w.Log, cfg)
 	err = serveRun(ctx, w, transport.DialConfig{Cluster: cluster, Name: c.ID, Keys: folder, Log: w.Log}.WithSharedDetector())
 	switch {
 	case errors.Is(err, worker.ErrRunOver):

@@ -25,13 +25,13 @@ type Config struct {
 	Seed        uint64           `yaml:"seed" doc:"random seed, for reproducibility: the same config and seed give the same model"`
 	Problem     Problem          `yaml:"problem" doc:"training task: the model, the data set and its IID or non-IID partition"`
 	Clients     fleet.Config     `yaml:"clients" doc:"client population: its size, its concurrency and its simulated system heterogeneity"`
-	Local       Local            `yaml:"local" doc:"local training: the hyperparameters of a client's round"`
-	Compress    compress.Config  `yaml:"compress" doc:"compression of updates and model versions: sparsification, quantization and error feedback"`
-	Aggregate   aggregate.Config `yaml:"aggregate" doc:"aggregation: when updates are combined into a new model version, and how they are weighted"`
-	Staleness   staleness.Config `yaml:"staleness" doc:"staleness weighting: how updates trained on an older version are discounted"`
-	Outer       Outer            `yaml:"outer" doc:"server optimiser, which applies the aggregated update to the global model"`
-	Selection   selection.Config `yaml:"selection" doc:"client sampling: which idle clients train next"`
-	Privacy     privacy.Config   `yaml:"privacy" doc:"differential privacy: what the model and the servers may learn about one record or one client"`
+	Local       Local            `yaml:"local" method:"+" doc:"local training: the hyperparameters of a client's round"`
+	Compress    compress.Config  `yaml:"compress" method:"+" doc:"compression of updates and model versions: sparsification, quantization and error feedback"`
+	Aggregate   aggregate.Config `yaml:"aggregate" method:"+" doc:"aggregation: when updates are combined into a new model version, and how they are weighted"`
+	Staleness   staleness.Config `yaml:"staleness" method:"+" doc:"staleness weighting: how updates trained on an older version are discounted"`
+	Outer       Outer            `yaml:"outer" method:"+" doc:"server optimiser, which applies the aggregated update to the global model"`
+	Selection   selection.Config `yaml:"selection" method:"+" doc:"client sampling: which idle clients train next"`
+	Privacy     privacy.Config   `yaml:"privacy" method:"+" doc:"differential privacy: what the model and the servers may learn about one record or one client"`
 	Stop        Stop             `yaml:"stop" doc:"stopping conditions: the run ends as soon as one of them is met"`
 	Evaluate    Evaluate         `yaml:"evaluate" doc:"evaluation: when, where and on which data the global model is evaluated"`
 	Checkpoint  Checkpoint       `yaml:"checkpoint" doc:"checkpointing: the models and the resumable state that a run saves"`
@@ -66,7 +66,7 @@ type Local struct {
 	Steps        int      `yaml:"steps" range:"[0,1000000000]" doc:"local steps per round, instead of epochs"`
 	StepsBySpeed int      `yaml:"steps_by_speed" range:"[0,1000000000]" doc:"local steps of the fastest client, instead of epochs; slower clients do fewer, so that all rounds take about the same time"`
 	Budget       Duration `yaml:"budget" doc:"time budget per round, instead of epochs; faster clients do more steps"`
-	Prox         float64  `yaml:"prox" doc:"proximal term mu of FedProx, which penalises the distance from the round's starting model (Li et al. 2020)"`
+	Prox         float64  `yaml:"prox" method:"FedProx term" doc:"proximal term mu of FedProx, which penalises the distance from the round's starting model (Li et al. 2020)"`
 	Pipeline     int      `yaml:"pipeline" range:"[0,1]" doc:"pipeline depth: with 1, a client starts its next round while its last update is still in flight"`
 	Start        string   `yaml:"start" options:"newest,predicted" doc:"starting model of a pipelined round: the newest version, or a prediction of the next version"`
 	Overlap      int      `yaml:"overlap" before:"0" range:"[0,1000000000]" doc:"overlap of training and communication: the steps of its next round that a client takes while its update travels, and then carries over to the new version; for scripts that call weir.join"`

@@ -62,7 +62,7 @@ func isUsualValue(key, value string) bool {
 // formatOriginComments returns the lines of config.yaml that name the methods and explain every implied setting.
 func (c Config) formatOriginComments() string {
 	implied := slices.DeleteFunc(c.ResolvedSettings(), func(s kind.ResolvedSetting) bool { return s.Origin != kind.OriginImplied })
-	text := "# policy: " + RunDescription{Methods: c.listMethods()}.FormatMethods() + "\n"
+	text := "# policy: " + RunDescription{Methods: c.listMethodTitles()}.FormatMethods() + "\n" // the file has the keys themselves
 	for _, line := range kind.ExplainSettings(implied) {
 		text += "# chosen: " + line + "\n"
 	}
@@ -123,7 +123,8 @@ func (c Config) nameMethod(key, format string) string {
 	return cmp.Or(c.lookupText(parentKey(key)+".name"), methodTitles[key+"="+value], fmt.Sprintf(format, value))
 }
 
-func (c Config) listMethods() (all []Method) {
+// listMethodTitles names the methods as papers do. listMethods adds the keys that these titles do not show.
+func (c Config) listMethodTitles() (all []Method) {
 	add := func(isActive bool, section, text string) {
 		if isActive && text != "" {
 			all = append(all, Method{section, text})
@@ -192,7 +193,7 @@ func (c Config) describePolicy() string {
 	}
 	add(c.Aggregate.Weights != aggregate.Share{}, c.lookupText("aggregate.weights")+" weights")
 	add(c.Aggregate.Clips(), "clipped updates")
-	add(c.Combines(), "own aggregation function")
+	add(c.Combines(), cmp.Or(c.lookupText("aggregate.name"), "own aggregation function"))
 	add(c.Aggregate.Secure, "secure aggregation")
 	name := c.formatValue("aggregate.kind", reflect.ValueOf(c.policyKind()))
 	if parts == nil {

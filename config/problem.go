@@ -91,6 +91,9 @@ func (c Config) problemRun(on problem.Machine) problem.Run {
 	r.IsUnlimited, r.StatesPartition = c.Stop == Stop{}, c.IsSet("problem.partition")
 	by, selects := c.Selection.Rule.(selection.ByProgram)
 	r.CallsCombine, r.CallsSelect, r.SelectionArgs = c.Combines(), selects, by.Args
+	if by, combines := c.Aggregate.Combine.(aggregate.ByProgram); combines {
+		r.AggregationArgs = by.Args
+	}
 	if semantics.Has(c.Rules(), semantics.StartSuppliesConstants) {
 		r.Start = string(c.Problem.Start)
 	}

@@ -333,7 +333,7 @@ func (c *validator) checkCombine() {
 	const why = "with aggregate.combine program, which computes the next model"
 	c.require(!c.hasOwnedBlocks(), "aggregate.combine", "must be sum when each client owns a block of the model")
 	c.require(!c.hasUpdateMemory(), "aggregate.memory", "must be none %s from the window's updates alone", why)
-	c.require(c.Outer.Optimiser == outer.Default, "outer.kind", "must be unset %s", why)
+	c.require(c.Outer.Optimiser == outer.Default, c.firstExplicitKey("outer.kind", "outer.lr"), "must be unset %s", why)
 	c.require(!c.Outer.Schedule.Changes(), c.firstExplicitKey("outer.schedule.kind", "outer.schedule.warmup"), "must be unset %s", why)
 	c.require(c.Local.Start != "predicted", "local.start", "must be newest %s: clients cannot predict its result", why)
 }

@@ -13,7 +13,7 @@ import (
 // Config is the clients section of a run's config: the clients and their simulated machines.
 type Config struct {
 	Count       int           `yaml:"count" range:"[1,10000000]" doc:"number of clients"`
-	Concurrency int           `yaml:"concurrency" most:"clients.count" doc:"concurrency: number of clients that train at the same time; 0 is all"`
+	Concurrency int           `yaml:"concurrency" method:"+" most:"clients.count" doc:"concurrency: number of clients that train at the same time; 0 is all"`
 	Minimum     int           `yaml:"minimum" most:"clients.count" doc:"minimum number of clients needed to start a cluster run; others may join later; 0 is all"`
 	Maximum     int           `yaml:"maximum" before:"0" range:"[0,10000000]" doc:"maximum number of clients: further sites, with the numbers from clients.count on, may join the running run; 0 allows none"`
 	Arrivals    []int         `yaml:"arrivals" unit:"versions" range:"[1,1000000000]" doc:"arrivals of further clients: the version after which each joins, in a simulation or at the earliest on a cluster"`

@@ -21,6 +21,7 @@ import (
 //	most     another key, such as clients.count, whose value is this key's maximum
 //	example  a valid value, for a key without a usable default
 //	before   the value implied by a stored config that predates the key, if not the default
+//	method   whether a run's description shows the key: + or a title if so, - if not; by default as its section
 type Key struct {
 	Name, Doc, Unit string
 	Range           Range
@@ -29,6 +30,7 @@ type Key struct {
 	Type            reflect.Type
 	Most            string // names the key whose value is this key's maximum
 	Before          string // legacy value: the behaviour of releases that lack the key; empty for other keys
+	Method          string
 	fieldIndex      []int
 	isSection       bool // cached result of IsSection, for Walk
 }
@@ -67,7 +69,7 @@ func Keys(t reflect.Type) []Key {
 		}
 		k := Key{
 			Name: name, Doc: f.Tag.Get("doc"), Unit: f.Tag.Get("unit"), Example: f.Tag.Get("example"), Most: f.Tag.Get("most"),
-			Before: f.Tag.Get("before"), Type: f.Type, fieldIndex: []int{i}, isSection: IsSection(f.Type),
+			Before: f.Tag.Get("before"), Method: f.Tag.Get("method"), Type: f.Type, fieldIndex: []int{i}, isSection: IsSection(f.Type),
 		}
 		if options := f.Tag.Get("options"); options != "" {
 			k.Options = strings.Split(options, ",")

@@ -64,6 +64,8 @@ type Description struct {
 	Choices []kind.ResolvedSetting `json:",omitzero"`
 	// Partition says how the data set was divided among the clients, for display; it may be empty.
 	Partition string `json:",omitzero"`
+	// CodeDigest identifies the source files of the worker that has described a cluster's problem.
+	CodeDigest string `json:",omitzero"`
 	// ClientNames has the site or user that each client stands for, if the data set names them.
 	ClientNames []string `json:",omitzero"`
 }

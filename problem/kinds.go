@@ -86,6 +86,8 @@ type Run struct {
 	CallsCombine, CallsSelect bool
 	// SelectionArgs holds the hyperparameters of a selection program.
 	SelectionArgs map[string]any
+	// AggregationArgs holds those of an aggregation program.
+	AggregationArgs map[string]any
 	Machine
 }
 
@@ -124,6 +126,8 @@ type Machine struct {
 	// Attached holds the file descriptors of a socket and of shared memory, if a trainer started
 	// this process (trainer/PROTOCOL.md).
 	Attached []int
+	// Functions is set instead if that program only aggregates or selects.
+	Functions *AttachedFunctions
 	// AgreeSchema discloses the summary of this site's table to the run, and waits for the schema
 	// that all sites share. It is nil except on a worker.
 	AgreeSchema func(context.Context, *TableSummary) (*Schema, error)
@@ -160,4 +164,12 @@ func Close(opened any) error {
 // Fault returns a validation error, a *kind.Fault, for a config key.
 func Fault(key, format string, args ...any) error {
 	return &kind.Fault{Key: key, Err: fmt.Errorf(format, args...)}
+}
+
+// AttachedFunctions is a program that has started this process, and serves a run's aggregation function,
+// its selection function, or both over one connection.
+type AttachedFunctions struct {
+	Socket, Memory    int // file descriptors
+	Combines, Selects bool
+	Opened            any // the connection, once a function has needed it
 }

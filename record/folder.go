@@ -100,7 +100,7 @@ func (r *Run) Abandon() error {
 // removeCreatedFiles removes the files that Create made in dir.
 func removeCreatedFiles(dir string) error {
 	var all error
-	for _, name := range []string{versionsFile, updatesFile, clientsFile, ConfigFile} {
+	for _, name := range []string{versionsFile, updatesFile, clientsFile, CodeFile, ConfigFile} {
 		if err := os.Remove(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
 			all = errors.Join(all, err)
 		}

@@ -39,6 +39,7 @@ type Loaded struct {
 	// the release that wrote the file.
 	Settings []config.Setting
 	Rules    ledger.Rules // the semantics version that the run started with
+	Code     Code
 
 	csvDir string // the folder that holds the CSV files
 }
@@ -87,7 +88,10 @@ func loadRun(dir string) (*Loaded, error) {
 		l.Summary = rebuilt.buildSummary(l)
 	}
 	l.Summary.addDescription(l.Config)
-	return l, nil
+	if l.Code, err = ReadCode(dir); l.Code.Revisions == nil && l.Summary.CodeDigest != "" {
+		l.Code.Revisions = []Revision{{Digest: l.Summary.CodeDigest}}
+	}
+	return l, err
 }
 
 // OnCluster reports whether the run in dir was started by weir up.

@@ -107,8 +107,9 @@ type Summary struct {
 	Error          string                 `json:"error,omitempty"`
 	Warnings       []string               `json:"warnings,omitempty"`
 	ModelDigest    string                 `json:"model_digest"`
-	BestModel      *Kept                  `json:"best_model,omitempty"` // set if checkpoint.best is configured
-	Privacy        *privacy.Statement     `json:"privacy,omitempty"`    // nil without differential privacy
+	CodeDigest     string                 `json:"code_digest,omitempty"` // on a cluster: see problem.Description
+	BestModel      *Kept                  `json:"best_model,omitempty"`  // set if checkpoint.best is configured
+	Privacy        *privacy.Statement     `json:"privacy,omitempty"`     // nil without differential privacy
 	Metrics        map[string]Metric      `json:"metrics"`
 	Classification *classify.Report       `json:"classification,omitempty"` // the last evaluation of a built-in classifier
 	ByClient       map[string]Spread      `json:"by_client,omitempty"`      // per-client statistics of the last evaluation (evaluate.by: clients)

@@ -54,7 +54,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 	if r.Problem != nil {
 		s.Data, s.Measures = r.Problem.Source(), r.declaredMetrics()
 		s.Warnings, s.Choices = append(s.Warnings, r.Problem.Warnings...), slices.Clone(r.Problem.Choices)
-		s.Partition, s.ClientNames = r.Problem.Partition, r.Problem.ClientNames
+		s.Partition, s.ClientNames, s.CodeDigest = r.Problem.Partition, r.Problem.ClientNames, r.Problem.CodeDigest
 		s.XStarDistance = distanceToOptimum(x, r.Problem.Optimum)
 	}
 	for i := uint32(0); clients <= 1000 && int(i) < clients; i++ {

@@ -105,11 +105,12 @@ type Comparison struct {
 	Differences []config.SettingDifference `json:"differences,omitempty"`
 
 	sharedChoices        []kind.ResolvedSetting // what weir has chosen for all pools
-	chosenColumns        []string               // see ChooseColumns
-	clock                string                 // the label of the runs' times
-	allWaterFillingGames bool                   // all runs are water-filling games
-	sameProblem          bool                   // all runs solve the same problem
-	hasFixedRoundTimes   bool                   // the runs differ in local work, but their round times were fixed
+	codeNotes            []string
+	chosenColumns        []string // see ChooseColumns
+	clock                string   // the label of the runs' times
+	allWaterFillingGames bool     // all runs are water-filling games
+	sameProblem          bool     // all runs solve the same problem
+	hasFixedRoundTimes   bool     // the runs differ in local work, but their round times were fixed
 	leadOverRunnerUp     *winningMargin
 	semanticsVersions    []ledger.Rules // distinct semantics versions of the runs, oldest first
 }
@@ -128,6 +129,7 @@ type ComparedRun struct {
 	Kind           string                   `json:"kind"`
 	Aggregate      string                   `json:"aggregate,omitempty"` // aggregate.kind of its config
 	Seed           uint64                   `json:"seed"`
+	Code           string                   `json:"code,omitempty"` // see record.Code.Identity
 	StoppedBy      string                   `json:"stopped_by"`
 	Unsettled      string                   `json:"unsettled,omitempty"` // describes a game that did not converge
 	Versions       uint64                   `json:"versions"`
@@ -194,6 +196,7 @@ func compareRuns(all []loadedRun, times []criticalPathAnalysis, target *Target) 
 		Metric:               all[0].mainMetric(), Target: target, Runs: make([]ComparedRun, len(all)), Pools: groupRunsByConfig(all),
 	}
 	c.labelPools(all)
+	c.codeNotes = c.describeCodeDifferences(all)
 	if c.clock = all[0].NameClock(); slices.ContainsFunc(c.Pools, func(p Pool) bool { return all[p.Runs[0]].NameClock() != c.clock }) {
 		c.clock = "time"
 	}
@@ -211,7 +214,7 @@ func compareRuns(all []loadedRun, times []criticalPathAnalysis, target *Target) 
 		s := l.Summary
 		c.semanticsVersions = append(c.semanticsVersions, l.Rules)
 		c.Runs[i] = ComparedRun{
-			Dir: l.Dir, Name: s.Name, Kind: s.Kind, Aggregate: l.Setting("aggregate.kind"), Seed: s.Seed,
+			Dir: l.Dir, Name: s.Name, Kind: s.Kind, Aggregate: l.Setting("aggregate.kind"), Seed: s.Seed, Code: l.Code.Identity(),
 			StoppedBy: s.StoppedBy, Versions: s.Versions, VirtualSeconds: s.VirtualSeconds, WallSeconds: s.WallSeconds,
 			Committed: s.Updates.Committed, Sent: s.Updates.Sent, BytesUp: s.Bytes.Up, BytesDown: s.Bytes.Down,
 			StalenessMean: s.Staleness.Mean, StalenessP95: s.Staleness.P95, Bias: s.Bias.TotalVariation, Gini: s.Bias.Gini,

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"weir/config"
 	"weir/problem"
 	"weir/report/chart"
 )
@@ -28,7 +27,7 @@ func comparisonPage(runs []loadedRun, c Comparison) page {
 		Lede:   append(summariseComparison(runs, c), describeData(runs)...),
 		Sections: nonEmptySections(
 			resultsSection(c),
-			comparedMethodsSection(runs, c),
+			comparedMethodsSection(c),
 			overlaidCurvesSection(runs, c),
 			criticalPathComparison(c),
 			biasComparison(runs, c),
@@ -303,11 +302,11 @@ func (c Comparison) fitResultTable(isFull bool) *htmlTable {
 }
 
 // comparedMethodsSection lists the methods of each config.
-func comparedMethodsSection(runs []loadedRun, c Comparison) section {
+func comparedMethodsSection(c Comparison) section {
 	p := panel{Wide: true}
 	for _, pool := range c.Pools {
-		if methods := runs[pool.Runs[0]].Summary.Methods; methods != nil {
-			p.Items = append(p.Items, listItem{Name: pool.Label, Text: config.RunDescription{Methods: methods}.FormatMethods()})
+		if pool.Methods != "" {
+			p.Items = append(p.Items, listItem{Name: pool.Label, Text: pool.Methods})
 		}
 	}
 	return section{ID: "methods", Title: "Methods", Panels: []panel{p}, IsFolded: len(c.Pools) > maxDistinctSeries}

@@ -51,7 +51,7 @@ func (c *Comparison) labelPools(runs []loadedRun) {
 		return !slices.ContainsFunc(differences, func(d config.SettingDifference) bool { return d.Key == key && d.IsWritten })
 	})
 	former.runs = current.runs
-	labels, keys := current.chooseLabels(varied, []string{runKindKey}, all)
+	labels, keys := current.chooseLabels(varied, []string{runKindKey}, all, []string{codeKey})
 	otherLabels, formerKeys := former.chooseLabels(all)
 	if !slices.ContainsFunc(runs, func(l loadedRun) bool { return semantics.Has(l.Rules, semantics.ExplainedSettings) }) {
 		labels, otherLabels, keys = otherLabels, labels, formerKeys // the programs of 0.4.0 know their runs by these
@@ -77,7 +77,7 @@ func (c Comparison) Notes() []string {
 	for _, p := range c.Pools {
 		labels = append(labels, p.Label)
 	}
-	notes := DescribeDifferences(c.Differences, labels)
+	notes := append(DescribeDifferences(c.Differences, labels), c.codeNotes...)
 	for _, line := range kind.ExplainSettings(c.sharedChoices) {
 		notes = append(notes, "All rows have "+line+".")
 	}
@@ -171,12 +171,14 @@ func (b labeller) formatLabels(keys []string) []string {
 				parts = append(parts, "simulated")
 			case key == runKindKey:
 				parts = append(parts, l.Summary.Kind)
+			case key == codeKey:
+				parts = append(parts, "code "+cmp.Or(l.abbreviateCode(), "unknown"))
 			case value == "":
 			case key == "aggregate.kind":
 				parts = append(parts, b.policies[i])
 			case key == "selection.kind" || key == "staleness.kind":
 				parts = append(parts, cmp.Or(l.Setting(strings.TrimSuffix(key, "kind")+"name"), value))
-			case strings.HasSuffix(key, ".kind") || key == "selection.name" || key == "staleness.name":
+			case strings.HasSuffix(key, ".kind") || key == "aggregate.name" || key == "selection.name" || key == "staleness.name":
 				parts = append(parts, value)
 			default:
 				parts = append(parts, key+"="+value)

@@ -12,9 +12,10 @@ import (
 
 // Pool groups the runs of one config, which differ only in their seeds.
 type Pool struct {
-	Label   string              `json:"label"`  // the name, plus the varied settings that distinguish pools of the same name
-	Varied  map[string]string   `json:"varied"` // by key, the values of the stated settings in which the pools differ
-	Runs    []int               `json:"runs"`   // indices into Comparison.Runs
+	Label   string              `json:"label"`             // the name, plus the varied settings that distinguish pools of the same name
+	Varied  map[string]string   `json:"varied"`            // by key, the values of the stated settings in which the pools differ
+	Runs    []int               `json:"runs"`              // indices into Comparison.Runs
+	Methods string              `json:"methods,omitempty"` // the description of the runs
 	Figures map[string]Estimate `json:"figures"`
 
 	otherLabel string // the label in other releases, by which a sweep's file may name the pool too
@@ -79,20 +80,23 @@ func (e Estimate) dividedBy(unit float64) Estimate {
 	return e
 }
 
-// groupRunsByConfig groups the runs whose configs differ only in their seeds. A run whose seed is
+// groupRunsByConfig groups the runs of one code that differ only in their seeds. A run whose seed is
 // already in its group starts a new group, because it is a repetition and not an independent
 // sample.
 func groupRunsByConfig(runs []loadedRun) []Pool {
 	var all []Pool
 	var configs []string
+	for _, l := range runs {
+		configs = append(configs, l.Summary.Kind+fmt.Sprint(comparableSettings(l.Settings)))
+	}
+	codes := identifyCodes(runs, configs)
 	for i, l := range runs {
-		own := l.Summary.Kind + fmt.Sprint(comparableSettings(l.Settings))
 		at := slices.IndexFunc(all, func(p Pool) bool {
-			return configs[p.Runs[0]] == own &&
+			return configs[p.Runs[0]] == configs[i] && codes[p.Runs[0]] == codes[i] &&
 				!slices.ContainsFunc(p.Runs, func(j int) bool { return runs[j].Summary.Seed == l.Summary.Seed })
 		})
-		if configs = append(configs, own); at < 0 {
-			at, all = len(all), append(all, Pool{})
+		if at < 0 {
+			at, all = len(all), append(all, Pool{Methods: config.RunDescription{Methods: l.Summary.Methods}.FormatMethods()})
 		}
 		all[at].Runs = append(all[at].Runs, i)
 	}
@@ -104,7 +108,7 @@ func groupRunsByConfig(runs []loadedRun) []Pool {
 func comparableSettings(all []config.Setting) []config.Setting {
 	kept := slices.DeleteFunc(slices.Clone(all), func(s config.Setting) bool {
 		isZero := slices.Contains([]string{"0", "0s", "false"}, s.Value)
-		return s.Key == "seed" || isZero && !strings.HasPrefix(s.Key, "problem.args.")
+		return s.Key == "seed" || isZero && !strings.Contains(s.Key, ".args.")
 	})
 	slices.SortFunc(kept, func(a, b config.Setting) int { return strings.Compare(a.Key, b.Key) })
 	return kept

@@ -473,12 +473,14 @@ func reproduceSection(l loadedRun) section {
 	}
 	command += filepath.Join(l.Dir, record.ConfigFile)
 	note := ""
-	if s.Kind == "sim" && s.ModelDigest != "" {
-		note = "With the same binary, this command reproduces the model bit for bit: digest " + s.ModelDigest + "."
+	if s.Kind == "sim" && s.ModelDigest != "" && len(l.Code.Revisions) < 2 {
+		note = "With the same binary and code, this command reproduces the model bit for bit: digest " + s.ModelDigest + "."
 	}
 	return section{
 		ID: "reproduce", Title: "Reproducing the run",
-		Panels: []panel{{Title: "Command", Code: command, Note: note, Wide: true}, {Title: "Config", Code: string(l.Config), Wide: true}},
+		Panels: []panel{
+			{Title: "Command", Code: command, Note: note, Wide: true}, codePanel(l), {Title: "Config", Code: string(l.Config), Wide: true},
+		},
 	}
 }
 

@@ -7,9 +7,9 @@ import "weir/kind"
 type ByProgram struct {
 	Name    string         `yaml:"name" doc:"name of the selection function in summaries and reports"`
 	Command []string       `yaml:"command" example:"[python, choose.py]" doc:"command line of the selection program; by default problem.command"`
-	Folder  kind.Path      `yaml:"folder" doc:"working directory of the selection program; by default the config's folder"`
+	Folder  kind.Path      `yaml:"folder" method:"-" doc:"working directory of the selection program; by default the config's folder"`
 	Args    map[string]any `yaml:"args" doc:"hyperparameters of the selection function"`
-	Timeout kind.Duration  `yaml:"timeout" doc:"timeout for one selection, after which the program counts as hung; 0 is no limit"`
+	Timeout kind.Duration  `yaml:"timeout" method:"-" doc:"timeout for one selection, after which the program counts as hung; 0 is no limit"`
 }
 
 var programKind = kind.Kind[Rule]{Name: "program", Doc: "custom selection function, written in Python", Default: ByProgram{Folder: "."}}

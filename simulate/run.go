@@ -124,7 +124,7 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	}
 	for _, warning := range d.Warnings {
 		if opt.Warn != nil { // now, and not only in the summary of a long run
-			opt.Warn(errors.New(warning))
+			opt.Warn(errors.New("warning: " + warning))
 		}
 	}
 	rules := cfg.Ledger()

@@ -24,7 +24,7 @@ type selectionCaller struct {
 // startSelectionCaller starts a separate program in the background, so that it loads while the data does.
 func startSelectionCaller(ctx context.Context, cfg config.Config, on problem.Machine) *selectionCaller {
 	s := new(selectionCaller)
-	if cfg.Selection.UsesProgram() && len(on.Attached) == 0 {
+	if cfg.Selection.UsesProgram() && len(on.Attached) == 0 && on.Functions == nil {
 		s.starting.Go(func() { s.program, s.err = config.OpenSelector(ctx, cfg, on, nil) })
 	}
 	return s

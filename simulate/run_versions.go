@@ -46,7 +46,7 @@ func (r *run[T]) recordVersion(c *ledger.Commit) (next ledger.Command, err error
 	earlierWarning := r.replica.Journal.WindowCheck.Warning
 	row, err := r.replica.Version(c, r.elapsedSeconds())
 	if warning := r.replica.Journal.WindowCheck.Warning; warning != earlierWarning && r.opt.Warn != nil {
-		r.opt.Warn(errors.New(warning)) // now, since the rest of the run may be wasted
+		r.opt.Warn(errors.New("warning: " + warning)) // now, since the rest of the run may be wasted
 	}
 	if err == nil && r.opt.Keep != nil && r.replica.KeepsVersion(number) {
 		err = r.opt.Keep(r.clients.modelWithClientStates(), record.Kept{Version: number})

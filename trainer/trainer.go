@@ -61,6 +61,8 @@ type RunInfo struct {
 	OnlySelects bool `json:"selects,omitempty"`
 	// SelectionArgs is selection.args.
 	SelectionArgs any `json:"selection_args,omitempty"`
+	// AggregationArgs is aggregate.args.
+	AggregationArgs any `json:"aggregation_args,omitempty"`
 	// CallsCombine and CallsSelect are those of problem.Run.
 	CallsCombine bool `json:"-"`
 	CallsSelect  bool `json:"-"`

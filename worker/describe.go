@@ -7,8 +7,11 @@ import (
 	"sync"
 
 	"weir/compress"
+	"weir/config"
+	"weir/internal/semantics"
 	"weir/problem"
 	"weir/protocol"
+	"weir/record"
 	"weir/transport"
 	"weir/vec"
 )
@@ -135,4 +138,14 @@ func (s *initialModelSender[T]) publishFrames(ctx context.Context, first, end in
 	}
 	requests.Wait()
 	return context.Cause(ctx)
+}
+
+// addCodeDigest returns the description with one digest of this machine's source files. Neither their
+// text nor their names leave the site. A private run sends none, since it would confirm a guess at a file.
+func addCodeDigest(d problem.Description, run config.Config) *problem.Description {
+	if semantics.Has(run.Rules(), semantics.RecordedCode) && !run.Privacy.Enabled() {
+		sources, _ := record.HashPrograms(run)
+		d.CodeDigest = sources.Sum()
+	}
+	return &d
 }

@@ -24,8 +24,8 @@ type Config struct {
 	Task         string       `yaml:"task" before:"auto" options:"auto,classification,regression" doc:"learning task for a table; auto chooses regression if the labels are fractions, or many numbers with few rows each"`
 	Model        Model        `yaml:"model" doc:"model architecture"`
 	Partition    Partition    `yaml:"partition" doc:"data partition among the clients, IID or non-IID"`
-	ClassWeights string       `yaml:"class_weights" before:"equal" options:"equal,balanced" doc:"class weights in the loss: equal for all samples, or balanced, so that a rare class counts as much as a frequent one"`
-	L2           float64      `yaml:"l2" doc:"L2 regularisation: adds l2/2 ||x||^2 to every client's objective"`
+	ClassWeights string       `yaml:"class_weights" method:"+" before:"equal" options:"equal,balanced" doc:"class weights in the loss: equal for all samples, or balanced, so that a rare class counts as much as a frequent one"`
+	L2           float64      `yaml:"l2" method:"+" doc:"L2 regularisation: adds l2/2 ||x||^2 to every client's objective"`
 	Test         kind.Path    `yaml:"test" example:"test.csv" doc:"test table, for a training table; by default the file whose name has test in place of train"`
 	Positive     string       `yaml:"positive" example:"attack" doc:"positive class, for the precision, recall and F1 of two classes; by default the second in sorted order"`
 }

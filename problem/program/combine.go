@@ -23,6 +23,9 @@ type Described interface{ Describe() *problem.Description }
 func OpenCombiner[T vec.Float](
 	ctx context.Context, c aggregate.ByProgram, problemConfig problem.Config, r *problem.Run, p Described,
 ) (problem.Combiner[T], error) {
+	if r.Functions != nil && r.Functions.Combines {
+		return openAttachedFunctions[T](ctx, r, p)
+	}
 	run := buildTrainerRunInfo(r)
 	if len(c.Command) == 0 {
 		if own, ok := p.(problem.Combiner[T]); ok && len(r.Attached) > 0 {

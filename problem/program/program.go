@@ -25,7 +25,7 @@ type Config struct {
 	Args    map[string]any `yaml:"args" doc:"custom hyperparameters and other settings, passed to the trainer"`
 	DType   string         `yaml:"dtype" options:"float32,float64" doc:"data type of the model's parameters"`
 
-	Blocks bool `yaml:"blocks" doc:"block-coordinate updates: each client owns a part of the model that no other client changes, so updates are applied in full"`
+	Blocks bool `yaml:"blocks" method:"+" doc:"block-coordinate updates: each client owns a part of the model that no other client changes, so updates are applied in full"`
 
 	Processes   int           `yaml:"processes" range:"[0,4096]" doc:"number of parallel trainer processes; 0 is one per device, or one per core without devices"`
 	Threads     int           `yaml:"threads" range:"[0,4096]" doc:"threads per process, which may affect the last digits of a result; 0 is one, or the cores divided by processes, and at most an exported OMP_NUM_THREADS"`
@@ -79,6 +79,9 @@ func buildTrainerRunInfo(r *problem.Run) trainer.RunInfo {
 	}
 	if run.CallsCombine, run.CallsSelect = r.CallsCombine, r.CallsSelect; len(r.SelectionArgs) > 0 {
 		run.SelectionArgs = preserveFloats(r.SelectionArgs)
+	}
+	if len(r.AggregationArgs) > 0 {
+		run.AggregationArgs = preserveFloats(r.AggregationArgs)
 	}
 	if r.Cluster {
 		run.Kind = "cluster"

@@ -13,6 +13,12 @@ import (
 func OpenSelector(
 	ctx context.Context, c selection.ByProgram, problemConfig problem.Config, r *problem.Run, opened any,
 ) (selection.Program, error) {
+	if p, isOpen := opened.(Described); isOpen && r.Functions != nil && r.Functions.Selects {
+		if problemConfig.Float64() {
+			return openAttachedFunctions[float64](ctx, r, p)
+		}
+		return openAttachedFunctions[float32](ctx, r, p)
+	}
 	if len(c.Command) == 0 {
 		if own, ok := opened.(selection.Program); ok && len(r.Attached) > 0 {
 			return own, nil

@@ -8,7 +8,7 @@ import logging
 import mmap
 import os
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, redirect_stdout
 from typing import Any, NamedTuple
 
@@ -25,8 +25,8 @@ from weir.trainer import Report, Run
 class Updates:
     """The updates in a window (the aggregation buffer), in order of arrival.
 
-    All attributes except `part`, `run` and `discount` have one entry per update. The data belongs
-    to weir, and is valid only during the call of the aggregation function.
+    All attributes except `part`, `run`, `args` and `discount` have one entry per update. The data
+    belongs to weir, and is valid only during the call of the aggregation function.
     """
 
     delta: NDArray[Any]
@@ -48,6 +48,8 @@ class Updates:
 
     run: Run
     """The run's settings, such as its number of clients."""
+    args: Mapping[str, Any]
+    """`aggregate.args` of the config."""
     discount: str
     """The `staleness.kind` whose discount `weight` includes; `constant` if there is none."""
 
@@ -69,6 +71,7 @@ class Updates:
         self.staleness = np.array(message["staleness"], np.int64)
         self.weight = np.array(message["weight"], np.float64)
         self.report = [Report(**r) for r in message["report"]]
+        self.args = message.get("args") or {}
         self.discount = message.get("discount") or "constant"
 
     def __len__(self) -> int:
@@ -116,7 +119,7 @@ class Combiner:
     """
 
     def __init__(
-        self, rule: Rule, memory: int, layout: Layout, run: Run, rules: int = semantics.NEWEST
+        self, rule: Rule, memory: int, layout: Layout, run: Run, rules: int = semantics.NEWEST, args: Mapping[str, Any] | None = None
     ) -> None:
         """Maps the shared memory.
 
@@ -126,9 +129,10 @@ class Combiner:
             layout: The layout of the model vector.
             run: The run's settings.
             rules: The run's semantics version.
+            args: The function's hyperparameters.
 
         """
-        self._rule = rule
+        self._rule, self._args = rule, args
         self._rules = rules
         self._separates = rules in semantics.SEPARATE_STATISTICS
         self._memory = memory
@@ -148,7 +152,7 @@ class Combiner:
             kept: The rule's encoded state from the previous call.
 
         """
-        updates = message["updates"]
+        updates = message["updates"] | {"args": self._args}
         count, dim = len(updates["client"]), updates.get("dim", self._parameter_dim)
         model = vector[:dim]
         end = updates["at"] + count * model.nbytes

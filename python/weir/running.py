@@ -15,6 +15,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from weir._protocol.discounts import TABLE_LENGTH, Discount, tabulate_discount
+from weir._protocol.fingerprint import hash_roles
 from weir._protocol.launch import COMBINER, SELECTOR, TRAINER, open_channels, refuse, start_process
 from weir._protocol.launch import binary as binary
 from weir._protocol.session import Measured, Session
@@ -59,8 +60,8 @@ def serve(
 
 
 def simulate(
-    trainer: type[Trainer] | Trainer,
-    config: str | os.PathLike[str],
+    trainer: type[Trainer] | Trainer | None = None,
+    config: str | os.PathLike[str] | None = None,
     *,
     set: Mapping[str, Any] | None = None,
     out: str | os.PathLike[str] | None = None,
@@ -69,22 +70,27 @@ def simulate(
     combine: Rule | None = None,
     select: Select | None = None,
     staleness: Discount | None = None,
+    resume: str | os.PathLike[str] | None = None,
 ) -> Record:
     """Simulates a run, training all clients in this thread, so that breakpoints work.
 
     Args:
-        trainer: A `Trainer` subclass, or an instance of one.
-        config: Path of the YAML config. It needs no section `problem`.
+        trainer: A `Trainer` subclass, or an instance of one. With None, weir trains the config's
+            own problem, such as a built-in model.
+        config: Path of the YAML config, or a built-in name. With a trainer it needs no section
+            `problem`.
         set: Config overrides by key, such as `{"stop.versions": 10}`.
         out: The run folder; by default runs/NAME-N.
         data: The folder of data sets.
-        progress: Whether to print evaluations to stderr, at most one per second.
+        progress: Whether to print a trainer's evaluations to stderr, at most one per second.
         combine: An aggregation function that replaces `aggregate.combine`. `combine(model, updates,
             state)` returns the next model; see `Updates`. `aggregate.kind` still decides which
             updates make a version.
         select: A selection function that replaces `selection.kind`; see `serve`.
         staleness: A discount that replaces `staleness.kind`. `staleness(s)` returns the factor,
             from 0 to 1, of an update that is s versions old. It is tabulated for s below 1,000.
+        resume: The folder of a run to continue, in place of `config` and `out`. Pass its trainer,
+            `combine` and `select` again. `set` may change the keys of the section `stop`.
 
     Returns:
         The run's results.
@@ -94,14 +100,27 @@ def simulate(
         raise RuntimeError("trainers need Linux or macOS: on Windows, run this program in WSL")
     if isinstance(config, Mapping):
         raise TypeError("config is the path of a YAML file: pass further keys as set={key: value}")
-    command = [binary(), "sim", os.fspath(config), "--quiet"]
-    for key, value in _add_method_settings(set or {}, combine, select, staleness).items():
+    if isinstance(trainer, str | os.PathLike):
+        raise TypeError(f"for a built-in model, call weir.simulate(config={os.fspath(trainer)!r})")
+    settings = set or {}
+    if resume is not None:
+        if config is not None or out is not None or staleness is not None:
+            raise TypeError("a resumed run has its own config: leave out config, out and staleness")
+        command = [binary(), "sim", f"--resume={os.fspath(resume)}", "--quiet"]
+    elif config is not None:
+        command = [binary(), "sim", os.fspath(config), "--quiet"]
+        settings = _add_method_settings(settings, combine, select, staleness)
+    else:
+        raise TypeError("pass config, the path of a YAML file, or resume, the folder of a run")
+    for key, value in settings.items():
         command.append(f"--set={key}={json.dumps(value, default=_to_plain)}")  # JSON is YAML
     command += [f"--out={os.fspath(out)}"] if out is not None else []
     command += [f"--data={os.fspath(data)}"] if data is not None else []
     ours, theirs = socket.socketpair()
     memory = _memory()
-    command.append(f"--attach={theirs.fileno()},{memory}")
+    digests = hash_roles(trainer=trainer, combine=combine, select=select)
+    command += [f"--code={role}={digest}" for role, digest in digests.items()]
+    command += [f"--attach={theirs.fileno()},{memory}"] if digests else []
     wire = Wire(ours)
     with tempfile.TemporaryFile("w+") as errors:
         # In a session of its own, so that Ctrl-C reaches this program alone.
@@ -117,7 +136,10 @@ def simulate(
         try:
             worker = trainer() if isinstance(trainer, type) else trainer
             show = _progress_printer() if progress else None
-            Session(worker, wire, memory, show, raises=True, combine=combine, select=select).run()
+            if digests:
+                Session(worker, wire, memory, show, raises=True, combine=combine, select=select).run()
+            else:
+                host.wait()
         except KeyboardInterrupt:
             host.send_signal(signal.SIGINT)  # weir then finishes writing the run folder
             with contextlib.suppress(subprocess.TimeoutExpired):
@@ -149,6 +171,7 @@ def _add_method_settings(
     added: dict[str, Any] = {}
     if combine is not None:
         added |= {"aggregate.combine": "program", "aggregate.command": []}
+        added["aggregate.name"] = given.get("aggregate.name", _name_method(combine))
     if select is not None:
         added |= {"selection.kind": "program", "selection.command": []}
         added["selection.name"] = given.get("selection.name", _name_method(select))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 
 	"weir/cli/console"
@@ -19,15 +20,17 @@ import (
 
 // Run is a run in a folder on this machine: new, resumed, or finished and being summarised.
 type Run struct {
-	Config       config.Config
-	Dir          string
-	RerunCommand string          // the command line that runs the config again
-	DataFlag     string          // the --data flag for follow-up commands, or ""
-	folderLock   *dirlock.Folder // this process's lock on dir
-	Record       *record.Run
-	resumed      bool
-	InSweep      bool           // the run is part of a sweep
-	FlowerServer *flower.Server // the live ServerApp of a Flower app, or nil
+	Config        config.Config
+	Dir           string
+	RerunCommand  string          // the command line that runs the config again
+	DataFlag      string          // the --data flag for follow-up commands, or ""
+	folderLock    *dirlock.Folder // this process's lock on dir
+	Record        *record.Run
+	resumed       bool
+	InSweep       bool           // the run is part of a sweep
+	FlowerServer  *flower.Server // the live ServerApp of a Flower app, or nil
+	CallerCode    CallerCode
+	shownWarnings sync.Map // by text
 }
 
 // LoadFinished returns the Run for the record of a finished run.

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"weir/cli/console"
 	"weir/cli/internal/display"
@@ -25,14 +27,29 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	defer j.folderLock.Close() //nolint:errcheck // the lock is also released when the process exits
 	ctx, end := j.folderLock.WithStopRequest(ctx)
 	defer end()
+	warn := opt.Warn
+	opt.Warn = func(err error) {
+		if text, isWarning := strings.CutPrefix(err.Error(), "warning: "); isWarning {
+			j.shownWarnings.Store(text, true)
+		}
+		if warn != nil {
+			warn(err)
+		}
+	}
 	opt.Machine.Logs, opt.Machine.Warn = filepath.Join(j.Dir, "trainers"), opt.Warn
 	opt.Rows, opt.Sync, opt.Keep = j.Record, j.Record.Sync, j.Record.Keep
 	opt.Checkpoint, opt.Resume = j.checkpointPath(), j.resumed
+	notify := func(line string) { opt.Warn(errors.New(line)) }
+	if code := measureCode(ctx, j.Config, j.CallerCode); j.resumed {
+		opt.Rows = resumedRows{j.Record, code, notify}
+	} else if err := recordFirstCode(j.Dir, code); err != nil {
+		return nil, simulate.Result{}, j.discardUnstartedRun(err)
+	}
 	var loaded *record.Loaded
 	var finish error
 	app := flower.Run{IsResumed: j.resumed, IsSimulated: true, Print: opt.Machine.Print}
-	if opt.Warn != nil && !j.InSweep {
-		app.Notify = func(line string) { opt.Warn(errors.New(line)) }
+	if !j.InSweep {
+		app.Notify = notify
 	}
 	if j.FlowerServer, finish = flower.OpenServer(j.Config, app); finish != nil {
 		return nil, simulate.Result{}, j.discardUnstartedRun(finish)
@@ -70,6 +87,14 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 		trainer.RemoveKeptFiles(opt.Machine.Logs)
 	}
 	return loaded, result, err
+}
+
+// ListNewWarnings returns the warnings of a summary that were not shown during the run.
+func (j *Run) ListNewWarnings(s *record.Summary) []string {
+	return slices.DeleteFunc(slices.Clone(s.Warnings), func(text string) bool {
+		_, isShown := j.shownWarnings.Load(text)
+		return isShown
+	})
 }
 
 // writeClientStates writes the client states that belong to the final model.

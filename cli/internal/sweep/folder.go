@@ -1,6 +1,7 @@
 package sweep
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -8,12 +9,14 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
 	"weir/cli/internal/runfolder"
 	"weir/config"
 	"weir/internal/dirlock"
+	"weir/internal/words"
 	"weir/ledger"
 	"weir/record"
 )
@@ -84,21 +87,37 @@ func isReusable(dir string) bool {
 	return err == nil && (by != "" || runfolder.PathExists(dir, runfolder.CheckpointFile))
 }
 
-// findRun returns the folder of a reusable run of cfg. If there is none, changedFile may name the
-// input file whose change has made an earlier run useless.
-func (f *sweepFolder) findRun(cfg config.Config) (dir, changedFile string) {
+// foundRun is the result of findRun.
+type foundRun struct {
+	dir         string // of a reusable run, or ""
+	changedFile string // without such a run: a file whose change has outdated an earlier one, or ""
+	lacksCode   bool   // the run has programs, but no digests of them
+}
+
+// findRun looks for a run with the config, the data and the present code of cfg.
+func (f *sweepFolder) findRun(cfg config.Config) (foundRun, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	text := cfg.YAML()
-	for _, run := range f.folders[string(text)] {
-		if isReusable(run) {
-			dir = run
+	text := string(cfg.YAML())
+	found := foundRun{changedFile: f.changed[text]}
+	sources, _ := record.HashPrograms(cfg)
+	for _, run := range slices.Backward(f.folders[text]) {
+		if !isReusable(run) {
+			continue
+		}
+		switch code, err := record.ReadCode(run); {
+		case err != nil:
+			return found, err
+		case code.Identity() == sources.Sum():
+			return foundRun{dir: run}, nil
+		case found.dir != "":
+		case code.Identity() == "":
+			found = foundRun{dir: run, lacksCode: true}
+		default:
+			found.changedFile = cmp.Or(words.ShortList(sources.ListChanged(code.Revisions[0].Sources)), "the code")
 		}
 	}
-	if dir != "" {
-		return dir, ""
-	}
-	return "", f.changed[string(text)]
+	return found, nil
 }
 
 const (

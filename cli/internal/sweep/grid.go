@@ -120,25 +120,30 @@ func LoadVariants(path string, sets []string, combinations [][]string) (all []Va
 	}
 	seen := map[string]bool{}
 	for _, own := range append([][]string{nil}, combinations...) {
-		load := func() (config.Config, error) { return flower.LoadConfig(path, slices.Concat(sets, own)) }
-		c, err := load()
-		if err != nil {
-			used := slices.DeleteFunc(slices.Clone(own), func(set string) bool {
-				key, _, _ := strings.Cut(set, "=")
-				return !c.Uses(key)
-			})
-			if len(used) < len(own) {
-				own = used
-				c, err = load()
-			}
-		}
+		v, err := loadVariant(path, sets, own)
 		if err != nil {
 			return nil, err
 		}
-		if text := string(c.YAML()); !seen[text] {
+		if text := string(v.YAML()); !seen[text] {
 			seen[text] = true
-			all = append(all, Variant{c, own})
+			all = append(all, v)
 		}
 	}
 	return all, nil
+}
+
+// loadVariant loads a config at one grid point, without the overrides that have no effect there.
+func loadVariant(path string, sets, own []string) (Variant, error) {
+	c, err := flower.LoadConfig(path, slices.Concat(sets, own))
+	if err != nil {
+		used := slices.DeleteFunc(slices.Clone(own), func(set string) bool {
+			key, _, _ := strings.Cut(set, "=")
+			return !c.Uses(key)
+		})
+		if len(used) < len(own) {
+			own = used
+			c, err = flower.LoadConfig(path, slices.Concat(sets, own))
+		}
+	}
+	return Variant{c, own}, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -14,6 +15,7 @@ import (
 	"weir/cli/internal/display"
 	"weir/cli/internal/runfolder"
 	"weir/config"
+	"weir/internal/words"
 	"weir/ledger"
 	"weir/problem"
 	"weir/problem/program"
@@ -54,7 +56,7 @@ func (c *Runner) SimulateAll(ctx context.Context, term console.Terminal, configs
 	}
 	p := &sweepProgress{
 		display:       display.NewProgress(term.Err, config.Config{Name: dir}, c.Quiet),
-		fractionsDone: make([]float64, len(indices)), changedFiles: map[string]bool{},
+		fractionsDone: make([]float64, len(indices)), shownNotices: map[string]bool{},
 	}
 	defer p.display.ClearLine()
 	runs := make([]*record.Loaded, len(indices))
@@ -66,6 +68,7 @@ func (c *Runner) SimulateAll(ctx context.Context, term console.Terminal, configs
 			dir, rules))
 	}
 	c.guessesTest = map[[2]string]bool{}
+	reused := 0
 	for i, index := range indices {
 		cfg := configs[index]
 		if kept, err := cfg.WithDefaultsOf(rules); err == nil { // this fails if that release did not support the config
@@ -75,6 +78,9 @@ func (c *Runner) SimulateAll(ctx context.Context, term console.Terminal, configs
 		cfg = c.requestMetric(cfg)
 		// Runs are opened in order, because a run whose folder is taken gets the next free number.
 		run, j, release, err := c.openRun(running, folder, p, cfg, numbers[index])
+		if run != nil {
+			reused++
+		}
 		group.Go(func() error {
 			defer release()
 			if j != nil {
@@ -93,7 +99,11 @@ func (c *Runner) SimulateAll(ctx context.Context, term console.Terminal, configs
 			break
 		}
 	}
-	return runs, cmp.Or(group.Wait(), ctx.Err())
+	if err := cmp.Or(group.Wait(), ctx.Err()); err != nil {
+		return runs, err
+	}
+	p.display.PrintLine(fmt.Sprintf("reused %d of %s", reused, words.Count(len(runs), "run")))
+	return runs, nil
 }
 
 // numberRunsByName returns the position of each config among those of its name, from 1.
@@ -120,11 +130,16 @@ func (c *Runner) openRun(ctx context.Context, folder *sweepFolder, p *sweepProgr
 		}
 		release = func() { claim.Remove() } //nolint:errcheck // the lock is also released when the process exits
 	}
-	existingDir, changedFile := folder.findRun(cfg)
-	if changedFile != "" {
-		p.reportChangedFile(changedFile)
+	found, err := folder.findRun(cfg)
+	switch {
+	case err != nil:
+		return nil, nil, release, err
+	case found.changedFile != "":
+		p.printOnce("", display.ReplaceUnprintable(found.changedFile)+" has changed: its runs begin again")
+	case found.lacksCode:
+		p.printOnce("", "some reused runs have no record of their code: if it has changed since, choose another --out")
 	}
-	run, j, err = folder.openRun(cfg, number, existingDir)
+	run, j, err = folder.openRun(cfg, number, found.dir)
 	return run, j, release, err
 }
 
@@ -132,8 +147,8 @@ func (c *Runner) openRun(ctx context.Context, folder *sweepFolder, p *sweepProgr
 type sweepProgress struct {
 	mu            sync.Mutex
 	display       *display.Progress
-	fractionsDone []float64       // progress of each run, from 0 to 1
-	changedFiles  map[string]bool // the input files whose change has been reported
+	fractionsDone []float64 // progress of each run, from 0 to 1
+	shownNotices  map[string]bool
 }
 
 func (p *sweepProgress) update(i int, cfg config.Config, at simulate.Progress) {
@@ -154,15 +169,22 @@ func (p *sweepProgress) update(i int, cfg config.Config, at simulate.Progress) {
 
 // simulate runs run i of the sweep. Divergence counts as a result, not as an error.
 func (p *sweepProgress) simulate(ctx context.Context, j *runfolder.Run, data string, i int) (*record.Loaded, error) {
+	warn := func(err error) {
+		prefix := ""
+		if strings.HasPrefix(err.Error(), "warning: ") {
+			prefix = j.Dir + ": "
+		}
+		p.printOnce(prefix, err.Error())
+	}
 	run, _, err := j.Simulate(ctx, simulate.Options{
-		Machine: problem.Machine{Data: data}, Progress: func(at simulate.Progress) { p.update(i, j.Config, at) }, Warn: p.printNotice,
+		Machine: problem.Machine{Data: data}, Progress: func(at simulate.Progress) { p.update(i, j.Config, at) }, Warn: warn,
 	})
 	if diverged := (*simulate.DivergedError)(nil); errors.As(err, &diverged) {
 		p.printNotice(fmt.Errorf("%s: %w", j.Dir, err))
 		err = nil
 	}
 	if err == nil {
-		for _, warning := range run.Summary.Warnings {
+		for _, warning := range j.ListNewWarnings(&run.Summary) {
 			p.printNotice(fmt.Errorf("%s: warning: %s", j.Dir, warning))
 		}
 	}
@@ -175,12 +197,12 @@ func (p *sweepProgress) printNotice(err error) {
 	p.display.PrintNotice(err.Error())
 }
 
-// reportChangedFile says once why the runs that read a file are not reused.
-func (p *sweepProgress) reportChangedFile(file string) {
+// printOnce prints a notice after a prefix, unless another run has had the same notice.
+func (p *sweepProgress) printOnce(prefix, text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.changedFiles[file] {
-		p.changedFiles[file] = true
-		p.display.PrintNotice(file + " has changed: its runs begin again")
+	if !p.shownNotices[text] {
+		p.shownNotices[text] = true
+		p.display.PrintNotice(prefix + text)
 	}
 }

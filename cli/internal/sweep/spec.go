@@ -108,6 +108,11 @@ func (s Spec) ExpandConfigs(file string, overrides, over []string) (all []config
 			}
 			for _, own := range grid {
 				found, err := LoadVariants(path, sets, [][]string{own}) // the last variant has this grid point's overrides
+				if err != nil && path != "-" {                          // the config may be valid only with them
+					if v, failure := loadVariant(path, sets, own); failure == nil {
+						found, err = []Variant{v}, nil
+					}
+				}
 				if err == nil && seed == 1 {
 					err = s.validateMetric(path, slices.Concat(sets, found[len(found)-1].Overrides))
 				}

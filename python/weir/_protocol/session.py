@@ -67,6 +67,7 @@ class Session:
         ]
         self._run: Run
         self._rules: int
+        self._rule_args: Mapping[str, Any]
         self._combiner: Combiner
         self._layout: Layout
         self._vectors: list[NDArray[Any]]
@@ -119,6 +120,7 @@ class Session:
         )
         self._run, self._rules = run, semantics.read_rules(message)
         REPORTS_HAVE_SIX_FIELDS.set(self._rules in semantics.VALUES_OF_020)
+        self._rule_args = message.get("aggregation_args") or {}
         if self._select_function is not None:
             args = message.get("selection_args") or {}
             self._selector = Selector(
@@ -179,7 +181,7 @@ class Session:
             self._slots = [self._worker.model.slot(v) for v in self._vectors]
         if self._rule is not None:
             self._combiner = Combiner(
-                self._rule, self._connection.memory, self._layout, self._run, self._rules
+                self._rule, self._connection.memory, self._layout, self._run, self._rules, self._rule_args
             )
 
     def _start(self, message: dict[str, Any], _: bytearray) -> None:

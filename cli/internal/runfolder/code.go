@@ -1,0 +1,83 @@
+package runfolder
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"reflect"
+
+	"weir/cli/internal/display"
+	"weir/config"
+	"weir/internal/sourcecode"
+	"weir/record"
+)
+
+// CallerCode has the digests of what a Python program has passed to weir.simulate, by role: trainer,
+// combine, select and values.
+type CallerCode map[string]string
+
+// measureCode returns the present code of a run. Its digest is empty if the run has no program.
+func measureCode(ctx context.Context, cfg config.Config, caller CallerCode) record.Revision {
+	if caller["trainer"] != "" { // problem.command is not started
+		cfg.Problem.Config = nil
+	}
+	sources, folder := record.HashPrograms(cfg)
+	maps.Copy(sources, caller)
+	delete(sources, "values")
+	r := record.Revision{Digest: sources.Sum(), Sources: sources, Values: caller["values"]}
+	if r.Digest != "" {
+		r.Commit = sourcecode.FindCommit(ctx, cmp.Or(folder, "."))
+	}
+	return r
+}
+
+// recordFirstCode records the code of a new run.
+func recordFirstCode(dir string, r record.Revision) error {
+	if r.Digest == "" {
+		return nil
+	}
+	return record.Code{Revisions: []record.Revision{r}}.Write(dir)
+}
+
+// recordResumedCode records a change of the code, and announces it. The code of a run that began without
+// digests stays unknown.
+func recordResumedCode(dir string, r record.Revision, notify func(string)) error {
+	before, err := record.ReadCode(dir)
+	after := before.Continue(r)
+	if err != nil || len(before.Revisions) == 0 || reflect.DeepEqual(before, after) {
+		return err
+	}
+	if changes := after.DescribeChanges(); changes != nil && after.Newest().AfterVersion == r.AfterVersion {
+		notify(display.ReplaceUnprintable(changes[len(changes)-1]) + ": the run continues with the new code")
+	}
+	return after.Write(dir)
+}
+
+// RecordClusterCode records the code with which a local cluster starts or resumes.
+func RecordClusterCode(ctx context.Context, dir string, cfg config.Config, isResumed bool, notify func(string)) error {
+	r := measureCode(ctx, cfg, nil)
+	if !isResumed || r.Digest == "" {
+		return recordFirstCode(dir, r)
+	}
+	if l, err := record.Open(dir); err == nil { // a run that was stopped very early has no rows
+		r.AfterVersion = l.Summary.Versions
+	}
+	return recordResumedCode(dir, r, notify)
+}
+
+// resumedRows is the record of a resumed simulation. Only the simulator knows the version of its
+// checkpoint, to which it rewinds the record.
+type resumedRows struct {
+	*record.Run
+	code   record.Revision
+	notify func(string)
+}
+
+// Rewind also records the code that makes the following versions.
+func (r resumedRows) Rewind(versions, updates int) error {
+	if err := r.Run.Rewind(versions, updates); err != nil {
+		return err
+	}
+	r.code.AfterVersion = uint64(max(0, versions-1)) // version 0 has a row too
+	return recordResumedCode(r.Dir, r.code, r.notify)
+}

@@ -1,0 +1,107 @@
+package sourcecode
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// maxRoots limits the folders in which a module is looked up.
+const maxRoots = 64
+
+var (
+	commentPattern = regexp.MustCompile(`(?m)#.*$`)
+	importPattern  = regexp.MustCompile(`(?m)(?:^|[;:])[ \t]*(?:from[ \t]+([\pL\w.]+)[ \t]+)?import[ \t]*(\([^)]*\)|[ \t][^;\n]+)`)
+	// dynamicImportPattern matches the calls whose modules are known only when the program runs.
+	dynamicImportPattern = regexp.MustCompile(`\b(import_module|__import__|spec_from_file_location|run_path|run_module|instantiate)\(`)
+	searchPathPattern    = regexp.MustCompile(`sys\.path\b.*`)
+	stringPattern        = regexp.MustCompile(`["']([^"']*)["']`)
+)
+
+// listImports returns the modules that Python source may import. A name after "from x import" may be
+// a module too. Relative names begin with dots.
+func listImports(source string) (modules []string) {
+	source = strings.NewReplacer("\\\r\n", " ", "\\\n", " ", "\ufeff", "").Replace(commentPattern.ReplaceAllString(source, ""))
+	for _, m := range importPattern.FindAllStringSubmatch(source, -1) {
+		prefix := m[1]
+		if prefix != "" && !strings.HasSuffix(prefix, ".") {
+			prefix += "."
+		}
+		for item := range strings.SplitSeq(strings.Trim(m[2], "()"), ",") {
+			if name := strings.Fields(item); len(name) > 0 {
+				modules = append(modules, prefix+name[0])
+			}
+		}
+	}
+	return modules
+}
+
+// addImports adds the modules that the source of a file in dir imports.
+func (s *search) addImports(dir, source string) {
+	for _, line := range searchPathPattern.FindAllString(source, maxRoots) {
+		var parts []string
+		for _, m := range stringPattern.FindAllStringSubmatch(line, -1) {
+			parts = append(parts, m[1])
+		}
+		s.addRoot(s.resolve(filepath.Join(parts...)))
+		for _, up := range []string{".", "..", "../.."} { // such a line usually starts from __file__
+			s.addRoot(filepath.Join(dir, up, filepath.Join(parts...)))
+		}
+	}
+	for _, module := range listImports(source) {
+		name, roots := strings.TrimLeft(module, "."), s.roots
+		if dots := len(module) - len(name); dots > 0 {
+			roots = []string{filepath.Join(dir, strings.Repeat("../", dots-1))}
+		}
+		s.addModule(roots, name)
+	}
+	if dynamicImportPattern.MatchString(source) {
+		s.addAllModules()
+	}
+}
+
+func (s *search) addRoot(dir string) {
+	if len(s.roots) < maxRoots && !slices.Contains(s.roots, dir) && !isInstalled(dir) && hasEntry(dir, ".") {
+		s.roots = append(s.roots, dir)
+	}
+}
+
+// addModule adds a module and its parent packages. weir's own package is a library, wherever it lies.
+func (s *search) addModule(roots []string, name string) {
+	if strings.HasPrefix(name+".", "weir.") || strings.Contains(name, "/") {
+		return
+	}
+	for _, path := range roots {
+		for part := range strings.SplitSeq(name, ".") {
+			path = filepath.Join(path, part)
+			if s.addFile(path + ".py"); !hasEntry(path, ".") {
+				break
+			}
+			s.addFile(filepath.Join(path, "__init__.py"))
+		}
+	}
+}
+
+// addAllModules adds the Python files below the command's folder, the shallowest first, so that a
+// large folder of data cannot hide them. It skips environments and the folders of runs.
+func (s *search) addAllModules() {
+	if s.hasWalked {
+		return
+	}
+	s.hasWalked = true
+	for dirs, walked := []string{s.folder}, 0; len(dirs) > 0 && walked < maxWalkedEntries; dirs = dirs[1:] {
+		entries, _ := os.ReadDir(dirs[0]) //nolint:errcheck // Python cannot import from an unreadable folder either
+		for _, e := range entries {
+			switch path := filepath.Join(dirs[0], e.Name()); {
+			case strings.HasPrefix(e.Name(), "."):
+			case strings.HasSuffix(path, ".py"):
+				s.addFile(path)
+			case e.IsDir() && !isEnvironment(path) && !isInstalled(path) && !hasEntry(path, "versions.csv"):
+				dirs = append(dirs, path)
+			}
+		}
+		walked += len(entries)
+	}
+}

@@ -1,0 +1,174 @@
+// Package sourcecode finds and hashes the project's own source files that a command uses.
+//
+// It reads the files and runs nothing, because a sweep must know whether a finished run is still
+// current without starting its program. Installed libraries are not the project's own.
+package sourcecode
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Limits of one search.
+const (
+	maxFiles         = 2000
+	maxWalkedEntries = 20_000
+	maxParsedBytes   = 4 << 20
+)
+
+// sourceExtensions tell code from a command's other arguments, which may be data or its own output.
+var sourceExtensions = []string{".py", ".sh", ".bash", ".r", ".jl", ".js", ".lua", ".rb", ".pl", ".go", ".jar"}
+
+// Digests has SHA-256 digests, by the path of a file from its command's folder or by the role of a function.
+type Digests map[string]string
+
+// Sum returns one digest for all, or "" if there are none. It ignores folders, so a project may move.
+func (d Digests) Sum() string {
+	if len(d) == 0 {
+		return ""
+	}
+	var lines []string
+	for name, digest := range d {
+		lines = append(lines, filepath.Base(name)+" "+digest)
+	}
+	slices.Sort(lines)
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(lines, "\n"))))
+}
+
+// ListChanged returns the sorted names that differ between d and other, or that one of them lacks.
+func (d Digests) ListChanged(other Digests) []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(d)), maps.Keys(other))
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return d[name] == other[name] })
+}
+
+// AddCommand adds the files that a command names, and the modules that they import.
+func (d Digests) AddCommand(command []string, folder string) {
+	folder, err := filepath.Abs(folder)
+	if err != nil || len(command) == 0 {
+		return
+	}
+	s := &search{folder: folder, digests: Digests{}}
+	for _, root := range append([]string{".", "src"}, filepath.SplitList(os.Getenv("PYTHONPATH"))...) {
+		s.addRoot(s.resolve(root))
+	}
+	// A compiled trainer is its own code. An interpreter or a launcher is not.
+	if path := s.resolve(command[0]); strings.Contains(command[0], "/") && !isInstalled(path) &&
+		(!filepath.IsAbs(command[0]) || strings.HasPrefix(path, folder+"/")) {
+		s.addFile(path)
+	}
+	s.addWords(command)
+	s.addWords(splitShellWords(strings.Join(command, " "))) // as in sh -c "python train.py"
+	for path, digest := range s.digests {
+		name, _ := filepath.Rel(folder, path)    //nolint:errcheck // both paths are absolute
+		for d[name] != "" && d[name] != digest { // another command's folder has a file of this name
+			name = filepath.Base(folder) + "/" + name
+		}
+		d[name] = digest
+	}
+}
+
+// search collects the files of one command.
+type search struct {
+	folder    string
+	roots     []string // where Python looks for modules
+	digests   Digests  // by absolute path
+	hasWalked bool     // addAllModules has run
+}
+
+func (s *search) resolve(path string) string {
+	if filepath.IsAbs(path) {
+		return filepath.Clean(path)
+	}
+	return filepath.Join(s.folder, path)
+}
+
+func splitShellWords(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" \t\r\n\"';&|=()", r) })
+}
+
+func (s *search) addWords(all []string) {
+	for i, word := range all {
+		switch {
+		case word == "weir.flower": // it loads the modules that the app's settings name
+			s.addFile(s.resolve("pyproject.toml"))
+			s.addAllModules()
+		case i > 0 && (all[i-1] == "-m" || all[i-1] == "--module"):
+			s.addModule(s.roots, word+".__main__")
+		case slices.Contains(sourceExtensions, strings.ToLower(filepath.Ext(word))):
+			s.addRoot(filepath.Dir(s.resolve(word)))
+			s.addFile(s.resolve(word))
+		}
+	}
+}
+
+// addFile adds a file and what it refers to. It skips an unreadable file, which the program reports itself.
+func (s *search) addFile(path string) {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || s.digests[path] != "" || len(s.digests) >= maxFiles {
+		return
+	}
+	head, digest, err := readAndHash(path)
+	if err != nil {
+		return
+	}
+	s.digests[path] = digest
+	firstLine, _, _ := strings.Cut(head, "\n")
+	switch extension, isScript := filepath.Ext(path), strings.HasPrefix(head, "#!"); {
+	case extension == ".py" || isScript && strings.Contains(firstLine, "python"):
+		s.addImports(filepath.Dir(path), head)
+	case extension == ".sh" || extension == ".bash" || isScript:
+		s.addWords(splitShellWords(head))
+	}
+}
+
+// readAndHash returns the first maxParsedBytes of a file, and the digest of all of it.
+func readAndHash(path string) (head, digest string, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", "", err
+	}
+	defer f.Close() //nolint:errcheck // it was only read
+	sum := sha256.New()
+	text, err := io.ReadAll(io.TeeReader(io.LimitReader(f, maxParsedBytes), sum))
+	if err == nil {
+		_, err = io.Copy(sum, f)
+	}
+	return string(text), fmt.Sprintf("%x", sum.Sum(nil)), err
+}
+
+// isInstalled reports whether a path is in a folder of libraries, or is a program of a Python environment.
+func isInstalled(path string) bool {
+	return strings.Contains(path, "/site-packages") || strings.Contains(path, "/dist-packages") ||
+		filepath.Base(filepath.Dir(path)) == "bin" && isEnvironment(filepath.Dir(filepath.Dir(path)))
+}
+
+func isEnvironment(dir string) bool {
+	return hasEntry(dir, "pyvenv.cfg") || hasEntry(dir, "conda-meta")
+}
+
+func hasEntry(dir, name string) bool {
+	_, err := os.Stat(filepath.Join(dir, name))
+	return err == nil
+}
+
+const gitTimeout = 5 * time.Second
+
+// FindCommit returns the git commit that is checked out in a folder, or "".
+func FindCommit(ctx context.Context, folder string) string {
+	ctx, cancel := context.WithTimeout(ctx, gitTimeout)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, "git", "-C", folder, "rev-parse", "--verify", "--quiet", "HEAD").Output()
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSpace(string(out))
+}

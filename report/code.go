@@ -1,0 +1,108 @@
+package report
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+
+	"weir/config"
+	"weir/internal/words"
+	"weir/report/chart"
+)
+
+// codeKey is a pseudo-key for the identity of a run's code.
+const codeKey = "code"
+
+// identifyCodes returns for each run a text that is equal for runs whose code lets them be pooled.
+// configs has the text of each run's config.
+func identifyCodes(runs []loadedRun, configs []string) []string {
+	codes, byConfig := make([]string, len(runs)), map[string][]int{}
+	for i, text := range configs {
+		byConfig[text] = append(byConfig[text], i)
+	}
+	for _, members := range byConfig {
+		byCode := map[string][]int{}
+		for _, i := range members {
+			byCode[runs[i].Code.Identity()] = append(byCode[runs[i].Code.Identity()], i)
+		}
+		if len(byCode) == 2 && byCode[""] != nil { // seeds were added to the runs of an earlier release
+			continue
+		}
+		for code, same := range byCode {
+			values, seeds := map[string]bool{}, map[uint64]bool{}
+			for _, i := range same {
+				values[runs[i].Code.Newest().Values], seeds[runs[i].Summary.Seed] = true, true
+			}
+			followsSeed := len(values) == len(same) && len(seeds) == len(same) // as in a loop over seeds
+			for _, i := range same {
+				if codes[i] = code; !followsSeed {
+					codes[i] += runs[i].Code.Newest().Values
+				}
+			}
+		}
+	}
+	return codes
+}
+
+// abbreviateCode returns a short name for a run's code, or "" if the code is unknown.
+func (l loadedRun) abbreviateCode() string {
+	if newest := l.Code.Newest(); len(l.Code.Revisions) > 1 || newest.Values != "" {
+		return fmt.Sprintf("%.4x", sha256.Sum256([]byte(l.Code.Identity()+newest.Values)))
+	}
+	return fmt.Sprintf("%.8s", l.Code.Identity())
+}
+
+// describeCodeDifferences returns the notes of a table about its runs' code.
+func (c *Comparison) describeCodeDifferences(runs []loadedRun) (notes []string) {
+	digests, changed := map[string]string{}, map[string]bool{}
+	for _, p := range c.Pools {
+		code := runs[p.Runs[0]].Code
+		for name, digest := range code.Newest().Sources {
+			if digests[name] = cmp.Or(digests[name], digest); digests[name] != digest {
+				changed[name] = true
+			}
+		}
+		for _, change := range code.DescribeChanges() {
+			notes = append(notes, "In "+p.Label+", "+change+".")
+		}
+	}
+	if len(changed) > 0 {
+		notes = append(notes, "The rows differ in the code of "+words.ShortList(slices.Sorted(maps.Keys(changed)))+".")
+	}
+	if a, b := findUnequalRepetition(runs); a != "" {
+		notes = append(notes, a+" and "+b+" have the same config and seed, but different models: something that the record lacks has changed.")
+	}
+	return notes
+}
+
+// findUnequalRepetition returns the folders of two simulations that should have made one model, but did not.
+func findUnequalRepetition(runs []loadedRun) (a, b string) {
+	firsts := map[string]loadedRun{}
+	for _, l := range runs {
+		s := &l.Summary
+		if s.Kind != "sim" || s.Privacy != nil || !config.IsStopCondition(s.StoppedBy) {
+			continue
+		}
+		key := fmt.Sprint(s.Seed, l.Rules, comparableSettings(l.Settings), l.abbreviateCode())
+		if first, isRepeated := firsts[key]; isRepeated && first.Summary.ModelDigest != s.ModelDigest {
+			return first.Dir, l.Dir
+		}
+		firsts[key] = l
+	}
+	return "", ""
+}
+
+// codePanel lists the revisions of a run's code.
+func codePanel(l loadedRun) panel {
+	p := panel{Title: "Code", Wide: true}
+	for _, r := range l.Code.Revisions {
+		note := words.ShortList(slices.Sorted(maps.Keys(r.Sources)))
+		if r.Commit != "" {
+			note += "; git commit " + r.Commit
+		}
+		p.Rows = append(p.Rows, labelledValue{"from version " + chart.Count(r.AfterVersion), fmt.Sprintf("%.8s", r.Digest), note})
+	}
+	return p
+}
