@@ -107,6 +107,9 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 		os.Setenv(flower.ServerVariable, server.Plan.Address) //nolint:errcheck // the name is valid
 	}
 	if !r.cluster.Finished {
+		if err := runfolder.RecordClusterCode(ctx, r.dir, r.cfg, c.Resume != "", p.PrintNotice); err != nil {
+			return err
+		}
 		err = r.cluster.Run(ctx, r.newObserver(p))
 	}
 	p.ClearLine()

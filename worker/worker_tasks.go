@@ -178,6 +178,7 @@ func (a *taskJob[T]) describeProblem(ctx context.Context, m *initialModel[T]) (e
 		if m.x, m.description, err = record.Initial(&a.cfg.Run, a.problem); err != nil {
 			return fmt.Errorf("creating the initial model: %w", err)
 		}
+		m.description = addCodeDigest(*m.description, a.cfg.Run)
 		for _, warning := range m.description.Warnings {
 			a.cfg.Log.Warn(warning)
 		}

@@ -58,7 +58,8 @@ class Evaluator:
             measured.keys() == self.metrics.keys() or self.has_open_metrics
         ):
             raise ValueError(
-                f"evaluate returned {measured}: return a dict with {list(self.metrics)}"
+                f"evaluate returned {measured}: return a dict with {list(self.metrics)}, "
+                "or declare its keys with metrics="
             )
         values = {k: None if v is None else float(v) for k, v in measured.items()}
         values, samples = self.ranks.average_metrics(values, samples)
