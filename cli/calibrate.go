@@ -104,9 +104,14 @@ func (c *calibrateCmd) printCalibration(term console.Terminal, runs []*record.Lo
 	if !found.Machines.HasSharedLinks() && !slices.ContainsFunc(machines, func(m fleet.Machine) bool { return m.Up > 0 }) {
 		warn("predictions ignore the size of updates, since those of %s do not show the bandwidth: add a run with another compress.kind",
 			formatSizeRange(found.Up))
+	} else if text := describeUnknownBandwidths(found.Machines); text != "" {
+		warn("%s", text)
 	}
 	if c, err := report.Compare(runs, nil); err == nil {
 		for _, r := range c.Runs {
+			if text := r.DescribeSharedProcesses(); text != "" {
+				warn("the measured work includes waiting, which other settings would change: %s waited %s", r.Dir, text)
+			}
 			if trouble := r.DescribeFailure(); trouble != "" {
 				warn("%s", trouble)
 			}

@@ -67,6 +67,9 @@ func (c *predictCmd) Run(ctx context.Context, term console.Terminal) error {
 			"weir: warning: %s has no bandwidth for the nodes' links, which %d clients may fill: add nodes: {count: N, link: RATE}\n",
 			c.Machines, all[0].Config.Clients.Count)
 	}
+	if text := describeUnknownBandwidths(all[0].Config.Clients.Machines); text != "" && differInCompression(all) {
+		fmt.Fprintf(term.Err, "weir: warning: %s\n", text)
+	}
 	progress := display.NewProgress(term.Err, all[0].Config, c.Quiet)
 	progress.PrintMethods(all[0].Config)
 	progress.PrintChoices(all[0].Config.DescribeRun().Choices)

@@ -28,7 +28,7 @@ func (c *simCmd) describeMachine(p *display.Progress) problem.Machine {
 	return m
 }
 
-// checkResumedRoles refuses a call of weir.simulate that brings something which the resumed run would not use.
+// checkResumedRoles refuses a call of weir.simulate whose arguments are not those of the resumed run.
 func (c *simCmd) checkResumedRoles() error {
 	if len(c.Code) == 0 {
 		return nil
@@ -37,10 +37,17 @@ func (c *simCmd) checkResumedRoles() error {
 	if err != nil {
 		return err
 	}
+	code, err := record.ReadCode(c.Resume)
+	if err != nil {
+		return err
+	}
 	isUsed := map[string]bool{"trainer": cfg.Uses("problem.command"), "combine": cfg.Combines(), "select": cfg.Selection.UsesProgram()}
 	for _, role := range slices.Sorted(maps.Keys(isUsed)) {
 		if c.Code[role] != "" && !isUsed[role] {
 			return console.Usagef("%s began without the argument %s of weir.simulate: leave it out, or start a new run", c.Resume, role)
+		}
+		if c.Code[role] == "" && code.Newest().Sources[role] != "" {
+			return console.Usagef("%s began with the argument %s of weir.simulate: pass it again", c.Resume, role)
 		}
 	}
 	return nil

@@ -126,7 +126,7 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 		fmt.Fprintf(out, "  %-19s %s up, %s down%s\n", "bytes", words.Bytes(s.Bytes.Up), words.Bytes(s.Bytes.Down), formatCompression(&s))
 	}
 	fmt.Fprintf(out, "  %-19s mean %s, at most %d versions\n", "staleness", console.FormatNumber(s.Staleness.Mean), s.Staleness.Max)
-	if d := s.Staleness.Discount; d != nil && d.Min < 1 {
+	if d := s.Staleness.Discount; report.HasDiscounts(l) && d.Min < 1 {
 		fmt.Fprintf(out, "  %-19s mean %s, strongest %s (1: none)\n", "discount", console.FormatNumber(d.Mean), console.FormatNumber(d.Min))
 	}
 	if n := s.Updates.Dropouts; n > 0 {
@@ -135,14 +135,18 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 	if s.Clipping != nil {
 		fmt.Fprintf(out, "  %-19s %s\n", "clipped", report.DescribeClipping(s.Clipping))
 	}
-	if s.WindowSeconds > 0 {
-		fmt.Fprintf(out, "  %-19s %s between commits\n", "window", formatWindow(s.WindowSeconds))
+	if s.WindowSeconds > 0 && s.Versions > 0 {
+		fmt.Fprintf(out, "  %-19s %s; a version came every %s on average\n", "window",
+			formatWindow(s.WindowSeconds), formatWindow(s.VirtualSeconds/float64(s.Versions)))
 	}
 	if lag := s.DownloadLag; lag != nil && lag.Distance > 0 {
 		fmt.Fprintf(out, "  %-19s %.0f%% of the distance that the server's model has travelled\n", "download lag", 100*lag.Fraction)
 	}
 	if c, err := report.Compare([]*record.Loaded{l}, nil); err == nil && c.Runs[0].DescribeBottleneck() != "" {
 		fmt.Fprintf(out, "  %-19s %s\n", "waited", c.Runs[0].DescribeBottleneck())
+		if command := formatPredictCommand(j, l); command != "" {
+			fmt.Fprintf(out, "  %-19s %s\n", "what would help", command)
+		}
 	}
 	shows := "loss and accuracy against time and bytes, staleness, who took part, and who computed when"
 	if _, isGame := j.Config.Problem.Config.(waterfill.Config); isGame {
@@ -151,8 +155,7 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 	if j.Config.Privacy.Enabled() {
 		shows = "the privacy guarantee, staleness, who took part, and who computed when"
 	}
-	_, isBlock := j.Config.Aggregate.Weights.(aggregate.Block)
-	if !isBlock && !math.IsNaN(s.Bias.TotalVariation) { // block weights average nothing, and NaN means unknown
+	if report.HasBias(l) {
 		fmt.Fprintf(out, "  %-19s %s (0: clients are weighted by their data; 1: not at all)\n", "bias", console.FormatNumber(s.Bias.TotalVariation))
 		if b := s.Bias.OfWeights; b != nil {
 			fmt.Fprintf(out, "  %-19s that counts unequal local steps; the weights alone give %s\n", "", console.FormatNumber(*b))
@@ -168,6 +171,17 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 		fmt.Fprintln(out, "next: "+cmp.Or(next, suggestFlowerNextCommand(j), suggestNextCommand(j)))
 	}
 	return nil
+}
+
+// formatPredictCommand returns the commands that simulate changes on a run's recorded times, or "" if
+// they do not take the run.
+func formatPredictCommand(j *runfolder.Run, l *record.Loaded) string {
+	if l.TrainsDuringTransfers() || j.Config.Staleness.Cutoff > 0 || len(l.Summary.Headlines()) == 0 || len(l.Summary.Sites) > 0 {
+		return ""
+	}
+	machines := display.ShellQuote(filepath.Join(j.Dir, "measured.yaml"))
+	return fmt.Sprintf("weir calibrate %s -o %s && weir predict %[2]s %s --what-if%s",
+		display.ShellQuote(j.Dir), machines, display.ShellQuote(filepath.Join(j.Dir, record.ConfigFile)), j.DataFlag)
 }
 
 // formatWindow keeps the milliseconds of a window, which the user may have written.

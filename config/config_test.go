@@ -522,8 +522,7 @@ func TestValidateFindsNaNInACodedConfig(t *testing.T) {
 
 // A warning names the place and what would be right, and keeps nobody from running.
 func TestWarnings(t *testing.T) {
-	const outside = "momentum + lr is %s: a run that is one round behind is stable up to 0.9 or so (try outer.lr=0.7%s, or local.start=predicted)" +
-		slowerStart
+	const outside = "momentum + lr is %s: a run that is one round behind is stable up to 0.9 or so with local.start newest"
 	for _, test := range []struct {
 		name, text string
 		sets       []string
@@ -533,25 +532,25 @@ func TestWarnings(t *testing.T) {
 		{"co2 as it comes", "aggregate: {kind: co2}", nil, nil},
 		{
 			"outside", "aggregate: {kind: co2}\nouter:\n  lr: 1\n  momentum: 0.9", nil,
-			[]string{`x.yaml:3: outer.lr: "1": ` + fmt.Sprintf(outside, "1.9", " outer.momentum=0.2")},
+			[]string{`x.yaml:3: outer.lr: "1": ` + fmt.Sprintf(outside, "1.9")},
 		},
 		{
 			"set outside", "aggregate: {kind: co2}",
 			[]string{"outer.momentum=0.5"},
-			[]string{`x.yaml: outer.lr: "0.7": ` + fmt.Sprintf(outside, "1.2", " outer.momentum=0.2")},
+			[]string{`x.yaml: outer.lr: "0.7": ` + fmt.Sprintf(outside, "1.2")},
 		},
 		{"outside without the delay", "aggregate: {kind: co2}\nouter: {lr: 1, momentum: 0.9}\nlocal: {pipeline: 0}", nil, nil},
 		{"outside with prediction", "aggregate: {kind: co2}\nouter: {lr: 1, momentum: 0.9}\nlocal: {start: predicted}", nil, nil},
 		{
 			"slow", "aggregate: {kind: co2}\nouter: {lr: 0.1, momentum: 0.8}", nil,
-			[]string{`x.yaml:2: outer.lr: "0.1": the effective learning rate lr/(1 - momentum) is 0.5, so training is slower than with plain averaging (try outer.lr=0.7 outer.momentum=0.2)`},
+			[]string{`x.yaml:2: outer.lr: "0.1": the effective learning rate lr/(1 - momentum) is 0.5, so training is slower than with plain averaging`},
 		},
 		{"just fast enough", "aggregate: {kind: co2}\nouter: {lr: 0.4, momentum: 0.5}", nil, nil},
 		{
 			"grace without a quorum", "aggregate: {kind: fedavg, grace: 1s}", nil,
-			[]string{`x.yaml:1: aggregate.grace: "1s": has no effect without a quorum (try aggregate.quorum=0.8)`},
+			[]string{`x.yaml:1: aggregate.grace: "1s": has no effect without aggregate.quorum`},
 		},
-		{"plain averaging, late", "local: {pipeline: 1}", nil, []string{`x.yaml: outer.lr: "1": ` + fmt.Sprintf(outside, "1", "")}},
+		{"plain averaging, late", "local: {pipeline: 1}", nil, []string{`x.yaml: outer.lr: "1": ` + fmt.Sprintf(outside, "1")}},
 	} {
 		c, err := read(t, test.text, test.sets...)
 		if err != nil {

@@ -154,6 +154,9 @@ func (c Config) describeFeedback() string {
 	if c.hasOwnedBlocks() && semantics.Has(c.Rules(), semantics.CorrectedMethodNames) {
 		return "EControl (eta 0)"
 	}
+	if c.lookupText("compress.feedback") == "forget" && semantics.Has(c.Rules(), semantics.DeclaredMethods) {
+		return "no error feedback and no resending"
+	}
 	return c.nameMethod("compress.feedback", "feedback %s")
 }
 

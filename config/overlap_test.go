@@ -31,7 +31,7 @@ func TestOverlapIsRefusedByName(t *testing.T) {
 func TestPipelineWithNesterovMomentumWarns(t *testing.T) {
 	for _, test := range []struct{ text, want string }{
 		{joinedScript + "local: {pipeline: 1}\nouter: {kind: nesterov}", "momentum 0.9 (in a script that calls weir.join, use local.overlap"},
-		{"local: {pipeline: 1}\nouter: {kind: nesterov}", "momentum 0.9 (try outer.momentum=0.2, at the price of a slower start)"},
+		{"local: {pipeline: 1}\nouter: {kind: nesterov}", "momentum 0.9"},
 		{"local: {pipeline: 1}\nouter: {kind: nesterov, momentum: 0.2}", ""},
 		{joinedScript + "local: {steps: 8, overlap: 4}\nouter: {kind: nesterov}", ""},
 	} {

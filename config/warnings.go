@@ -22,9 +22,6 @@ const minEffectiveLR = 0.8
 // suffer from a delay of one round (docs/communication.md#overlap).
 const maxPipelinedNesterovMomentum = 0.7
 
-// slowerStart is the price of the settings that make a run safer.
-const slowerStart = ", at the price of a slower start"
-
 // Warnings returns an *Error for each setting that is valid but likely to train poorly.
 func (c Config) Warnings() []error {
 	var all []error
@@ -44,49 +41,36 @@ func (c Config) Warnings() []error {
 	}
 	delayed := c.Local.Pipeline > 0 && c.Local.Start == "newest" && predictable
 	_, isCO2 := c.Outer.Optimiser.(outer.CO2)
-	suggestion := "with this momentum, outer.lr=" + formatNumber(1-beta) + " matches plain averaging"
-	if delayed { // that learning rate would be unstable with the delay
-		suggestion = "try outer.lr=0.7"
-		if isCO2 {
-			suggestion += " outer.momentum=0.2"
-		}
-	}
 	if delayed && beta+lr > maxStableMomentumPlusLR+1e-9 {
-		warn("outer.lr", "momentum + lr is %s: a run that is one round behind is stable up to %s or so (%s, or local.start=predicted)%s",
-			formatNumber(beta+lr), formatNumber(maxStableMomentumPlusLR), suggestion, slowerStart)
+		warn("outer.lr", "momentum + lr is %s: a run that is one round behind is stable up to %s or so with local.start newest",
+			formatNumber(beta+lr), formatNumber(maxStableMomentumPlusLR))
 	}
 	if step := lr / (1 - beta); isCO2 && step < minEffectiveLR-1e-9 {
-		warn("outer.lr", "the effective learning rate lr/(1 - momentum) is %s, so training is slower than with plain averaging (%s)", formatNumber(step), suggestion)
+		warn("outer.lr", "the effective learning rate lr/(1 - momentum) is %s, so training is slower than with plain averaging", formatNumber(step))
 	}
 	if n, ok := c.Outer.Optimiser.(outer.Nesterov); ok && c.Local.Pipeline > 0 && n.Momentum >= maxPipelinedNesterovMomentum {
-		instead := "try outer.momentum=0.2" + slowerStart
-		if c.Uses("local.overlap") {
-			instead = "in a script that calls weir.join, use local.overlap instead"
-		}
-		warn("local.pipeline", "rounds start one version behind, which trains poorly with Nesterov momentum %s (%s)",
-			formatNumber(n.Momentum), instead)
+		warn("local.pipeline", "rounds start one version behind, which trains poorly with Nesterov momentum %s", formatNumber(n.Momentum))
 	}
 	if c.Local.Pipeline > 0 && c.Selection.Directed() {
-		warn("selection.weights.diversity", "has no effect in a simulation with local.pipeline 1 (try selection.weights.diversity=0)")
+		warn("selection.weights.diversity", "has no effect in a simulation with local.pipeline 1: set it to 0")
 	}
 	if c.Aggregate.Clips() && c.Staleness.Rule != (staleness.Constant{}) {
-		warn("staleness.kind", "a discount gives fast attackers more weight under aggregate.combine clip (try staleness.kind=constant)")
+		warn("staleness.kind", "a discount gives fast attackers more weight under aggregate.combine clip")
 	}
 	if c.Aggregate.Clips() && c.Selection.Informed() {
-		warn("selection.kind", "follows what clients claim, so attackers can be selected more often under aggregate.combine clip "+
-			"(try selection.kind=random"+slowerStart+")")
+		warn("selection.kind", "follows what clients claim, so attackers can be selected more often under aggregate.combine clip")
 	}
 	if n := len(c.Clients.Arrivals); n > 0 && c.Stop.Versions > 0 && c.Clients.Arrivals[n-1] >= c.Stop.Versions {
 		warn("clients.arrivals", "the run ends at version %d, before its last client arrives", c.Stop.Versions)
 	}
 	if q, ok := c.Aggregate.Policy.(aggregate.Quorate); ok {
 		if share, grace := q.Enough(); share == 0 && grace > 0 {
-			warn("aggregate.grace", "has no effect without a quorum (try aggregate.quorum=0.8)")
+			warn("aggregate.grace", "has no effect without aggregate.quorum")
 		}
 	}
 	if versions, density := c.predictVersions(), c.Compress.Versions().Density(); versions > 0 && density > 0 && versions*density < 1 {
-		warn("compress.down.density", "the run ends by version %.0f, when at most %.3g%% of the saved parameters can have been trained "+
-			"(try a higher density, or compress.down.format int8 alone, at the price of larger downloads)", versions, 100*versions*density)
+		warn("compress.down.density", "the run ends by version %.0f, when at most %.3g%% of the saved parameters can have been trained",
+			versions, 100*versions*density)
 	}
 	return all
 }

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"go.uber.org/zap"
 
 	"weir/config"
+	"weir/internal/busytime"
 	"weir/problem"
 	"weir/replica"
 	"weir/vec"
@@ -23,6 +25,7 @@ type ruleRunner[T vec.Float] struct {
 	endTerm     context.CancelCauseFunc
 	mu          *sync.Mutex // node.mu
 	stateLocked func() *replica.State[T]
+	busy        *busytime.Log
 
 	windowSealed chan struct{} // signals that a window is waiting for the external aggregation program
 }
@@ -46,6 +49,7 @@ func (r *ruleRunner[T]) run(ctx context.Context) {
 		if w == nil {
 			return
 		}
+		began := time.Now()
 		var err error
 		if program == nil {
 			if program, err = r.openCombiner(ctx); err == nil {
@@ -57,7 +61,7 @@ func (r *ruleRunner[T]) run(ctx context.Context) {
 			next, state, failure := program.Combine(*w)
 			answer, err = replica.Answer(next, state), failure
 		}
-		if ctx.Err() != nil {
+		if r.busy.AddSince(began); ctx.Err() != nil {
 			return
 		}
 		if err != nil {

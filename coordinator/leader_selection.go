@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"go.uber.org/zap"
 
 	"weir/config"
+	"weir/internal/busytime"
 	"weir/ledger"
 	"weir/problem"
 	"weir/replica"
@@ -24,6 +26,7 @@ type selectionRunner[T vec.Float] struct {
 	loop        leaderLoop[T]
 	mu          *sync.Mutex // node.mu
 	stateLocked func() *replica.State[T]
+	busy        *busytime.Log
 
 	stateChanged chan struct{}
 	request      selection.Request // the newest one
@@ -42,16 +45,18 @@ func (r *selectionRunner[T]) run(ctx context.Context) {
 	if !r.awaitRequest(ctx) {
 		return
 	}
+	began := time.Now()
 	program, err := r.openProgram(ctx)
 	if err == nil {
 		defer problem.Close(program)                                          //nolint:errcheck // all results are in the log
 		defer context.AfterFunc(ctx, func() { _ = problem.Close(program) })() // interrupts a hung program
 	}
-	for err == nil {
+	for ; err == nil; began = time.Now() {
 		answer := &replica.Selection{Call: r.request.Call, Changes: r.request.Changes}
 		if answer.Picks, answer.State, err = program.Select(&r.request); err != nil {
 			break
 		}
+		r.busy.AddSince(began)
 		r.loop.runOnLoop(ctx, func() {
 			answer.Time = r.loop.nextTimestamp()
 			r.loop.proposeOrEndTerm(ctx, answer) //nolint:errcheck // an error ends the term

@@ -16,7 +16,7 @@ type Config struct {
 	Concurrency int           `yaml:"concurrency" method:"+" most:"clients.count" doc:"concurrency: number of clients that train at the same time; 0 is all"`
 	Minimum     int           `yaml:"minimum" most:"clients.count" doc:"minimum number of clients needed to start a cluster run; others may join later; 0 is all"`
 	Maximum     int           `yaml:"maximum" before:"0" range:"[0,10000000]" doc:"maximum number of clients: further sites, with the numbers from clients.count on, may join the running run; 0 allows none"`
-	Arrivals    []int         `yaml:"arrivals" unit:"versions" range:"[1,1000000000]" doc:"arrivals of further clients: the version after which each joins, in a simulation or at the earliest on a cluster"`
+	Arrivals    []int         `yaml:"arrivals" method:"+" unit:"versions" range:"[1,1000000000]" doc:"arrivals of further clients: the version after which each joins, in a simulation or at the earliest on a cluster"`
 	OwnData     bool          `yaml:"own_data" doc:"cross-silo data: each machine has only its own clients' data, states their sizes, and evaluates on them; weir submit sets it for sites with their own data"`
 	Speed       Speed         `yaml:"speed" doc:"simulated compute speed: how long the clients' rounds take"`
 	Durations   []float64     `yaml:"durations" unit:"seconds" range:"(0,1000000000]" doc:"exact cycle time (assignment to arrival) of each client, instead of speed and link"`

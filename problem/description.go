@@ -273,9 +273,9 @@ func (d *Description) MeasureNames() string {
 func (d *Description) Digest() string {
 	shared := *d
 	shared.Data, shared.Content, shared.Warnings, shared.Choices = "", "", nil, nil
-	shared.Unweighted = false                                  // equal weights are the same problem, whether declared or assumed
-	shared.Saved, shared.Order, shared.HFConfig = nil, nil, "" // the form of the model file does not affect training
-	shared.Partition, shared.ClientNames = "", nil
+	shared.Unweighted = false                                             // equal weights are the same problem, whether declared or assumed
+	shared.Saved, shared.Order, shared.HFConfig = nil, nil, ""            // the form of the model file does not affect training
+	shared.Partition, shared.ClientNames, shared.CodeDigest = "", nil, "" // sites may have programs of their own
 	shared.FrozenDigest, shared.OpenMetrics = "", false
 	if d.OpenMetrics {
 		shared.Measures = nil

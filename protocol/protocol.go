@@ -292,7 +292,15 @@ type Report struct {
 	// has no frames and is refused.
 	Void    uint64 `json:",omitzero"`
 	Failure string `json:",omitzero"` // why the round failed, in one line
+	// ProcessWait and EvaluationWait are the parts of Queued + Computed in which the round's core or
+	// trainer process was busy with other rounds, and with evaluations.
+	ProcessWait    int64 `json:",omitzero"`
+	EvaluationWait int64 `json:",omitzero"`
+	Waits          Waits `json:"-"` // what the leader puts into the log
 }
+
+// Waits holds the nanoseconds of record.UpdateRow's ProcessSeconds, EvaluationSeconds and FunctionSeconds.
+type Waits struct{ Process, Evaluation, Function int64 }
 
 // Upper bounds of the values in a report. Sums and squares of such values stay finite over any run.
 const (
@@ -304,7 +312,7 @@ const (
 // Fault validates a report. It returns BadFrame for impossible values, NotFinite for a loss or norm
 // that is too large to be summed, and None for a valid report.
 func (r *Report) Fault() ledger.Reason {
-	for _, t := range []int64{r.Waited, r.Queued, r.Computed, r.Blocked} {
+	for _, t := range []int64{r.Waited, r.Queued, r.Computed, r.Blocked, r.ProcessWait, r.EvaluationWait} {
 		if t < 0 || t > maxRoundDuration {
 			return ledger.BadFrame
 		}

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -136,7 +135,7 @@ func openRun(dir string, config []byte) (*Run, error) {
 		return nil, errors.Join(err, r.versionsTable.close())
 	}
 	isKnown := func(column string) bool {
-		return strings.HasPrefix(column, roundMetricPrefix) || column == workerColumn || column == discountColumn
+		return strings.HasPrefix(column, roundMetricPrefix) || slices.Contains(optionalUpdateColumns, column)
 	}
 	extraColumns := r.updatesTable.columns[r.updatesTable.numFixedColumns:]
 	if unknown := slices.DeleteFunc(slices.Clone(extraColumns), isKnown); len(unknown) > 0 {
@@ -216,11 +215,11 @@ func (r *Run) writeUpdate(u *UpdateRow) error {
 		metrics = *u.Reported
 	}
 	var added []string
-	if u.Discount != 0 && !slices.Contains(t.columns, discountColumn) {
-		added = append(added, discountColumn)
-	}
-	if u.Worker != 0 && !slices.Contains(t.columns, workerColumn) {
-		added = append(added, workerColumn)
+	optional := u.listOptionalValues()
+	for i, name := range optionalUpdateColumns {
+		if optional[i] != 0 && !slices.Contains(t.columns, name) {
+			added = append(added, name)
+		}
 	}
 	for _, m := range metrics {
 		if name := roundMetricPrefix + m.Name; !slices.Contains(t.columns, name) && !slices.Contains(added, name) {
@@ -235,10 +234,8 @@ func (r *Run) writeUpdate(u *UpdateRow) error {
 	line := appendRow(t.lineBuf[:0], r.updateColumns[:t.numFixedColumns], u)
 	for _, name := range t.columns[t.numFixedColumns:] {
 		line = append(line, ',')
-		if name == workerColumn && u.Worker != 0 {
-			line = strconv.AppendInt(line, int64(u.Worker), 10)
-		} else if name == discountColumn && u.Discount != 0 {
-			line = appendFloat(line, u.Discount)
+		if i := slices.Index(optionalUpdateColumns, name); i >= 0 && optional[i] != 0 {
+			line = appendFloat(line, optional[i])
 		} else if v, has := metrics.Get(strings.TrimPrefix(name, roundMetricPrefix)); has && strings.HasPrefix(name, roundMetricPrefix) {
 			line = appendFloat(line, v)
 		}

@@ -1,12 +1,14 @@
 package record
 
-// workerColumn is the column of updates.csv with the number of each update's worker. It is added when
-// the first such update arrives, so simulations and the runs of earlier releases do not have it. It
-// holds no names, because the Python packages of earlier releases parse unknown columns as numbers.
-const workerColumn = "worker"
+// optionalUpdateColumns are added to updates.csv by the first row that has a value. Simulations thus lack
+// those of clusters, and an earlier release can still resume the runs that it began. They hold no names,
+// because the Python packages of earlier releases parse unknown columns as numbers.
+var optionalUpdateColumns = []string{"discount", "worker", "process_seconds", "evaluation_seconds", "function_seconds"}
 
-// discountColumn is added in the same way, so that an earlier release can still resume the runs that it began.
-const discountColumn = "discount"
+// listOptionalValues returns the values of optionalUpdateColumns. 0 is an empty cell.
+func (u *UpdateRow) listOptionalValues() [5]float64 {
+	return [...]float64{u.Discount, float64(u.Worker), u.ProcessSeconds, u.EvaluationSeconds, u.FunctionSeconds}
+}
 
 // WorkerName returns the name of the worker with a number, or "" if the summary has no such worker.
 func (s *Summary) WorkerName(number int) string {
@@ -20,8 +22,9 @@ func (s *Summary) WorkerName(number int) string {
 type Worker struct {
 	Name            string  `json:"name"`
 	Rounds          uint64  `json:"rounds"`
-	ComputeSeconds  float64 `json:"compute_seconds"`  // includes waiting for a core
-	TransferSeconds float64 `json:"transfer_seconds"` // downloads and uploads; 0 if they overlap with training
+	ComputeSeconds  float64 `json:"compute_seconds"`       // includes WaitSeconds
+	WaitSeconds     float64 `json:"wait_seconds,omitzero"` // for a core or a trainer process
+	TransferSeconds float64 `json:"transfer_seconds"`      // downloads and uploads; 0 if they overlap with training
 	Samples         uint64  `json:"samples,omitzero"`
 	BytesUp         uint64  `json:"bytes_up,omitzero"`
 	BytesDown       uint64  `json:"bytes_down,omitzero"`

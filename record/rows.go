@@ -79,10 +79,21 @@ type UpdateRow struct {
 	// Discount is the factor that the staleness rule has put into Weight; 0 if the update was not
 	// admitted, or the run does not record it.
 	Discount float64 `csv:"discount,optional"`
+	// ProcessSeconds and EvaluationSeconds are the parts of Finished - Started in which the round's process
+	// or core was busy with another round, and with an evaluation. FunctionSeconds is the time for which
+	// the user's aggregation and selection functions delayed the assignment. All are 0 in a simulation.
+	ProcessSeconds    float64 `csv:"process_seconds,optional"`
+	EvaluationSeconds float64 `csv:"evaluation_seconds,optional"`
+	FunctionSeconds   float64 `csv:"function_seconds,optional"`
 
 	// Reported holds the metrics that the trainer reported for the round, one column each, or nil.
 	// It is a pointer so that rows stay comparable. Reading a run folder does not fill it in.
 	Reported *problem.Metrics
+}
+
+// TrainingSeconds returns the duration of the round's own work.
+func (u *UpdateRow) TrainingSeconds() float64 {
+	return max(0, u.Finished-u.Started-u.ProcessSeconds-u.EvaluationSeconds)
 }
 
 // Summary is the content of summary.json. Fields may be added, but are never renamed.
@@ -277,6 +288,9 @@ type Bias struct {
 	// OfWeights is set if clients did unequal local work, which then counts in their shares. It is the
 	// total variation of the weights alone.
 	OfWeights *float64 `json:"of_weights,omitempty"`
+	// IsOfOfferedWeights is set if an aggregation function made the model. The shares are then those of
+	// the weights that the function was offered, and may have ignored.
+	IsOfOfferedWeights bool `json:"of_offered_weights,omitzero"`
 }
 
 // Class is a group of clients of similar speed: one class of a two-class fleet, or otherwise a

@@ -5,7 +5,6 @@ import (
 	"math"
 	"strconv"
 
-	"weir/config/advice"
 	"weir/internal/classify"
 	"weir/internal/semantics"
 	"weir/problem"
@@ -93,11 +92,7 @@ func (r *Run[T]) solePredictionWarning(s *record.Summary) string {
 	if s.Classification == nil || s.Versions == 0 {
 		return ""
 	}
-	warning := DescribeSolePrediction(s.Classification)
-	if warning == "" {
-		return ""
-	}
-	return warning + advice.After("; ", advice.BalanceClasses(r.config))
+	return DescribeSolePrediction(s.Classification)
 }
 
 // DescribeSolePrediction says that a classifier predicts one class for every sample, or returns "".

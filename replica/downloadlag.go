@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"weir/config"
-	"weir/config/advice"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/record"
@@ -83,10 +82,10 @@ func downloadLagWarning(s *record.Summary, c config.Config) string {
 	case lag == nil || s.Error != "":
 	case lag.Rounding > maxRoundingFraction*lag.Travelled:
 		return fmt.Sprintf("compress.down.format %s is coarse for steps this small: rounding changes the saved model by %.0f%% of the "+
-			"distance travelled%s", c.Compress.Down.Format, 100*lag.Rounding/lag.Travelled, advice.After("; ", advice.StopRounding(c)))
+			"distance travelled", c.Compress.Down.Format, 100*lag.Rounding/lag.Travelled)
 	case lag.Fraction > maxLagFraction:
 		return fmt.Sprintf("compress.down has not published all of the training: the saved model lags behind the server's by %.0f%% of "+
-			"the distance travelled; train for more versions%s", 100*lag.Fraction, advice.After(", or ", advice.PublishAll(c)))
+			"the distance travelled", 100*lag.Fraction)
 	}
 	return ""
 }

@@ -30,7 +30,7 @@ func (r *Run[T]) worseThanInitialWarning(s *record.Summary) string {
 		return ""
 	}
 	return fmt.Sprintf("%s ends at %.3g, worse than the initial model's %.3g%s", name, final, series.Initial,
-		advice.After("; ", advice.Steady(r.config)))
+		advice.After("; ", advice.NameStepSizes(r.config)))
 }
 
 // Among more than maxCrossSiloClients clients, a short run nearly always misses a few slow ones. They

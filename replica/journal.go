@@ -193,6 +193,7 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 	if j.rows == nil {
 		return nil
 	}
+	waits := limitWaits(report.Waits, at)
 	row := record.UpdateRow{
 		Client: int(c.Client), Worker: worker, Discount: discount, Seq: c.Seq, Base: c.Base,
 		Assigned: toSeconds(at.Assigned), Started: toSeconds(at.Started), Finished: toSeconds(at.Finished), Arrived: toSeconds(at.Arrived),
@@ -200,6 +201,7 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 		Loss: c.Loss, Norm: c.Norm, Samples: int(c.Samples), Steps: report.Steps, BytesUp: bytes, BytesDown: report.Downloaded,
 		Contraction: report.Contraction, ErrorNorm: report.ErrorNorm, Eta: report.Eta, LogSeconds: toSeconds(report.Logged),
 		Score: d.Choice.Score, Probability: d.Choice.Probability, Components: d.Choice.Components, Density: d.Choice.Density,
+		ProcessSeconds: toSeconds(waits.Process), EvaluationSeconds: toSeconds(waits.Evaluation), FunctionSeconds: toSeconds(waits.Function),
 	}
 	if j.Private {
 		row.Contraction, row.ErrorNorm, row.Eta = math.NaN(), math.NaN(), math.NaN()

@@ -100,6 +100,8 @@ func (m *Machines) addRound(c *ledger.Command, at Times, report *protocol.Report
 	w.Rounds++
 	w.Samples += c.Samples
 	w.ComputeSeconds += toSeconds(at.Finished - at.Started)
+	waits := limitWaits(report.Waits, at)
+	w.WaitSeconds += toSeconds(waits.Process + waits.Evaluation)
 	if hasTimedTransfers {
 		w.TransferSeconds += toSeconds(max(0, at.Started-at.Assigned-report.Logged) + at.Arrived - at.Finished)
 	}

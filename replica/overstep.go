@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 
-	"weir/config/advice"
 	"weir/problem/program"
 	"weir/record"
 )
@@ -18,24 +17,25 @@ import (
 func (r *Run[T]) overstepWarning(s *record.Summary) string {
 	_, isTrainer := r.config.Problem.Config.(program.Config)
 	scale, name := r.Ledger.SparseStepScale(), append(s.Headlines(), "")[0]
-	if !isTrainer || scale == 0 || !hasStoppedImproving(r.Journal.Metrics[name]) {
+	stall := describeStall(r.Journal.Metrics[name])
+	if !isTrainer || scale == 0 || stall == "" {
 		return ""
 	}
 	fedAvgStep := float64(s.Updates.Committed) / float64(s.Versions) / float64(r.config.InFlight())
-	return fmt.Sprintf("%s has stopped improving, and sparse updates have raised the server's step to %.2g times FedAvg's, "+
-		"which can stall a trainer with Adam%s", name, scale, advice.After("; ", advice.FixStep(r.config, fedAvgStep)))
+	return fmt.Sprintf("%s %s, and sparse updates have raised the server's step to %.2g times FedAvg's, "+
+		"which can stall a trainer with Adam; aggregate.step=%.2g is FedAvg's step", name, stall, scale, fedAvgStep)
 }
 
-// hasStoppedImproving reports whether the later half of a run's evaluations has no new best value,
+// describeStall returns a phrase if the later half of a run's evaluations has no new best value,
 // or less progress than lies between two consecutive ones. Progress is the gain of its second part over
 // its first.
-func hasStoppedImproving(s *record.Series) bool {
+func describeStall(s *record.Series) string {
 	if s == nil || s.Neutral {
-		return false
+		return ""
 	}
 	n := min(s.N/2, len(s.Recent)) / 2
 	if n < minEvaluationsForAccuracyCheck {
-		return false
+		return ""
 	}
 	gain, fluctuation := 2*(s.Mean(n)-s.Mean(2*n)), 0.0
 	if !s.Larger {
@@ -44,5 +44,11 @@ func hasStoppedImproving(s *record.Series) bool {
 	for i := s.N - 2*n + 1; i < s.N; i++ {
 		fluctuation += math.Abs(s.Recent[i%len(s.Recent)]-s.Recent[(i-1)%len(s.Recent)]) / float64(2*n-1)
 	}
-	return s.Since >= s.N/2 || gain < fluctuation
+	switch {
+	case s.Since >= s.N/2:
+		return fmt.Sprintf("has had no new best value for %d evaluations", s.Since)
+	case gain < fluctuation:
+		return fmt.Sprintf("has gained %.2g over its last %d evaluations, and moves by %.2g from one to the next", gain, 2*n, fluctuation)
+	}
+	return ""
 }

@@ -24,7 +24,7 @@ func TestStoppedImproving(t *testing.T) {
 		for i := range c.evaluations {
 			s.Add(uint64(i), 2+c.slope*float64(i)+c.noise*float64(i%2))
 		}
-		if got := hasStoppedImproving(&s); got != c.want {
+		if got := describeStall(&s) != ""; got != c.want {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}

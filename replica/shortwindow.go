@@ -5,7 +5,6 @@ import (
 
 	"weir/aggregate"
 	"weir/config"
-	"weir/config/advice"
 	"weir/internal/semantics"
 	"weir/kind"
 	"weir/ledger"
@@ -41,8 +40,8 @@ func (w *WindowCheck) addCommit(commit *ledger.Commit, outerRate float64, l *led
 		}
 		if w.HeavyUpdates++; w.Updates >= minJudgedUpdates && 2*w.HeavyUpdates > w.Updates {
 			w.Warning = fmt.Sprintf("aggregate.window %s is too short for these rounds: by version %d most updates weigh over 1, "+
-				"so the model overshoots (client %d takes %s, and weighs %.3g)%s", policy.Window, commit.Version,
-				u.Client, kind.Duration(roundTo3Digits(float64(cycle))), weight, advice.After("; ", advice.FollowRounds(*c)))
+				"so the model overshoots (client %d takes %s, and weighs %.3g)", policy.Window, commit.Version,
+				u.Client, kind.Duration(roundTo3Digits(float64(cycle))), weight)
 			break
 		}
 	}

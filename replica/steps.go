@@ -5,7 +5,6 @@ import (
 	"math"
 	"strconv"
 
-	"weir/config/advice"
 	"weir/ledger"
 	"weir/record"
 	"weir/vec"
@@ -36,8 +35,8 @@ func (s *Steps) addStep(m ledger.Motion, row *record.VersionRow) string {
 		return ""
 	}
 	s.Warned = true
-	return fmt.Sprintf("by version %d server steps are %.2g times as large as the aggregated update, on average over %d versions; "+
-		"if training is unstable, try a smaller outer.lr%sslower training", row.Version, mean, learningRateAveragingVersions, advice.PricePrefix)
+	return fmt.Sprintf("by version %d server steps are %.2g times as large as the aggregated update, on average over %d versions, "+
+		"through outer.lr and the optimiser's state", row.Version, mean, learningRateAveragingVersions)
 }
 
 // cosineSimilarity returns NaN if either vector is zero or their lengths differ.

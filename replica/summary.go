@@ -72,7 +72,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 	}
 	if why := r.divergenceReason(e); why != "" && e.Error == nil {
 		s.StoppedBy = "diverged"
-		s.Error = fmt.Sprintf("diverged by version %d: %s%s", s.Versions, why, advice.After("; ", advice.Steady(r.config)))
+		s.Error = fmt.Sprintf("diverged by version %d: %s%s", s.Versions, why, advice.After("; ", advice.NameStepSizes(r.config)))
 	}
 	s.Warnings = append(s.Warnings, r.finalWarnings(&s)...)
 	if len(x) <= 1000 {
@@ -232,9 +232,10 @@ func (r *Run[T]) aggregationBias() record.Bias {
 		achieved, target = append(achieved, make([]float64, missing)...), r.dataSharesOfAllClients()
 	}
 	b := record.Bias{Gini: aggregate.Gini(committed)}
+	b.IsOfOfferedWeights = r.config.Combines() && semantics.Has(l.Rules(), semantics.MarkedOfferedWeights)
 	_, isBlock := r.config.Aggregate.Weights.(aggregate.Block)
 	knowsSizes := (r.Problem == nil || !r.Problem.Unweighted) && !r.Journal.HidesSizes
-	if weighed := weighSharesByWork(achieved, target, r.Journal.Work); weighed != nil && knowsSizes && !isBlock {
+	if weighed := weighSharesByWork(achieved, target, fillInSamples(r.Journal.Work, l.Rules())); weighed != nil && knowsSizes && !isBlock {
 		b.OfWeights, achieved = new(aggregate.TotalVariation(achieved, target)), weighed
 	}
 	if len(committed) == clients { // otherwise not all clients have registered

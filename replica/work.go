@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"weir/aggregate"
+	"weir/internal/semantics"
+	"weir/ledger"
 )
 
 // LocalWork holds the totals of a client's admitted rounds.
@@ -14,6 +16,18 @@ func addLocalWork(all []LocalWork, client uint32, steps int, samples uint64) []L
 	all = append(all, make([]LocalWork, max(0, int(client)+1-len(all)))...)
 	w := &all[client]
 	w.Rounds, w.Steps, w.Samples = w.Rounds+1, w.Steps+uint64(max(0, steps)), w.Samples+samples
+	return all
+}
+
+// fillInSamples lets steps stand for samples if no client has reported any.
+func fillInSamples(all []LocalWork, rules ledger.Rules) []LocalWork {
+	if !semantics.Has(rules, semantics.StepsForUnknownSamples) || slices.ContainsFunc(all, func(w LocalWork) bool { return w.Samples > 0 }) {
+		return all
+	}
+	all = slices.Clone(all)
+	for i := range all {
+		all[i].Samples = all[i].Steps
+	}
 	return all
 }
 

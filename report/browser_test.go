@@ -113,6 +113,10 @@ func checkPage(t *testing.T, b *headless.Browser, path string) {
 		l := show(t, b, path, shot, screen.width, screen.scheme)
 		l.Check(t, screen.width, screen.scheme)
 	}
+	bottom, err := chromedp.Run(b.Ctx, chromedp.Evaluate[float64](`document.querySelector("#learning svg")?.getBoundingClientRect().bottom ?? 0`))
+	if must(t, err); bottom > 900 {
+		t.Errorf("the first learning curve ends at %.0f pixels, below the first screen", bottom)
+	}
 }
 
 // Pointing at a curve shows its values: those of the run, read back off the scale.

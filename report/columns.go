@@ -83,6 +83,7 @@ func (c *Comparison) listStatistics() []comparisonColumn {
 	}
 	return []comparisonColumn{
 		{"best", "best " + metricLabel(c.Metric), chart.Plain, false, best},
+		{"tail_mean", "tail mean", chart.Plain, false, func(r, _ *ComparedRun) float64 { return r.tailMean.value }},
 		{"late_mean", "late mean", chart.Plain, false, func(r, _ *ComparedRun) float64 { return r.lateMean }},
 		{"final", end, chart.Plain, false, metric(final)},
 		{"drop", "drop from the best", chart.Plain, false, metric(func(m record.Metric) float64 { return math.Abs(m.Best - m.Final) })},
@@ -133,7 +134,7 @@ func (c *Comparison) columns() []comparisonColumn {
 		omitted = append(omitted, "worst_client", "median_client", "best_client", "client_deviation")
 	}
 	if c.allWaterFillingGames { // games are not averaged, and their residuals differ by orders of magnitude
-		omitted = append(omitted, "best", "late_mean", "best_minus_first", "last10_mean", "last50_mean", "bias", "gini")
+		omitted = append(omitted, "best", "tail_mean", "late_mean", "best_minus_first", "last10_mean", "last50_mean", "bias", "gini")
 	} else {
 		omitted = append(omitted, "other_final")
 	}
@@ -148,14 +149,11 @@ func (c *Comparison) rankingKey() string {
 	if c.allWaterFillingGames {
 		return "final"
 	}
-	return "late_mean"
+	return "tail_mean"
 }
 
-// lateMeanExplanation defines the statistic that computeLateMean computes.
-const lateMeanExplanation = "The late mean is the mean of a run's last ten evaluations, or of the later half of fewer than twenty."
-
-// computeLateMean returns the mean of a metric over the end of the run. A short run's last ten
-// evaluations would include its first ones.
+// computeLateMean returns the mean of a run's last ten evaluations, or of the later half of fewer than
+// twenty. Programs read it. It ranks nothing, since it covers another stretch of each run.
 func (l loadedRun) computeLateMean(metric string) float64 {
 	m, isMeasured := l.Summary.Metrics[metric]
 	var values []float64

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"weir/config"
 	"weir/kind"
@@ -99,6 +100,7 @@ func (c *TargetTracker) Add(v record.VersionRow) {
 type Comparison struct {
 	Metric string        `json:"metric"` // the metric that ranks the runs; empty if they were never evaluated
 	Target *Target       `json:"target,omitempty"`
+	Tail   Tail          `json:"tail"` // the stretch of the figure tail_mean
 	Runs   []ComparedRun `json:"runs"`
 	Pools  []Pool        `json:"pools"`
 	// Differences are the settings in which the pools differ, besides those in their labels.
@@ -117,10 +119,11 @@ type Comparison struct {
 
 // ComparedRun holds the statistics by which a run is compared.
 type ComparedRun struct {
-	classMetrics     []string // see ClassMetrics
-	hasNodeLoads     bool     // the record has the nodes' disk latencies
-	lateMean         float64  // of the comparison's metric; see computeLateMean
-	culpritDataShare float64  // see criticalPathAnalysis
+	classMetrics              []string // see ClassMetrics
+	lateMean                  float64  // of the comparison's metric; see computeLateMean
+	tailMean, secondsToTarget boundedValue
+	clientNames               []string
+	adviseQuorum              func() string // nil unless the run's rows are loaded
 
 	Dir            string                   `json:"dir"`
 	Label          string                   `json:"label"`  // its pool's label, plus the seed if the pool has several runs
@@ -141,7 +144,7 @@ type ComparedRun struct {
 	BytesDown      uint64                   `json:"bytes_down"`
 	StalenessMean  float64                  `json:"staleness_mean"`
 	StalenessP95   int                      `json:"staleness_p95"`
-	Bias           float64                  `json:"bias_total_variation"` // NaN for a run that was killed
+	Bias           float64                  `json:"bias_total_variation"` // see FindBias
 	Gini           float64                  `json:"participation_gini"`
 	Samples        uint64                   `json:"samples"` // training samples processed for committed updates
 	Metrics        map[string]record.Metric `json:"metrics"`
@@ -195,6 +198,7 @@ func compareRuns(all []loadedRun, times []criticalPathAnalysis, target *Target) 
 		sameProblem:          haveSameProblem(all),
 		Metric:               all[0].mainMetric(), Target: target, Runs: make([]ComparedRun, len(all)), Pools: groupRunsByConfig(all),
 	}
+	c.Tail = findCommonTail(all)
 	c.labelPools(all)
 	c.codeNotes = c.describeCodeDifferences(all)
 	if c.clock = all[0].NameClock(); slices.ContainsFunc(c.Pools, func(p Pool) bool { return all[p.Runs[0]].NameClock() != c.clock }) {
@@ -217,11 +221,14 @@ func compareRuns(all []loadedRun, times []criticalPathAnalysis, target *Target) 
 			Dir: l.Dir, Name: s.Name, Kind: s.Kind, Aggregate: l.Setting("aggregate.kind"), Seed: s.Seed, Code: l.Code.Identity(),
 			StoppedBy: s.StoppedBy, Versions: s.Versions, VirtualSeconds: s.VirtualSeconds, WallSeconds: s.WallSeconds,
 			Committed: s.Updates.Committed, Sent: s.Updates.Sent, BytesUp: s.Bytes.Up, BytesDown: s.Bytes.Down,
-			StalenessMean: s.Staleness.Mean, StalenessP95: s.Staleness.P95, Bias: s.Bias.TotalVariation, Gini: s.Bias.Gini,
+			StalenessMean: s.Staleness.Mean, StalenessP95: s.Staleness.P95, Bias: FindBias(l.Loaded), Gini: s.Bias.Gini,
 			Samples: s.Samples, Metrics: s.Metrics, ByClient: s.ByClient, Privacy: s.Privacy,
 			Waits: times[i].timeShares, Little: times[i].littlesLaw, classMetrics: ClassMetrics(&s),
-			Workers: times[i].workers, Findings: times[i].findings, hasNodeLoads: len(s.Nodes) > 0,
-			lateMean: l.computeLateMean(c.Metric), culpritDataShare: times[i].culpritDataShare,
+			Workers: times[i].workers, Findings: times[i].findings,
+			lateMean: l.computeLateMean(c.Metric), tailMean: c.Tail.average(l, c.Metric), clientNames: s.ClientNames,
+		}
+		if len(l.Updates) > 0 {
+			c.Runs[i].adviseQuorum = sync.OnceValue(l.adviseQuorum)
 		}
 		if s.Unsettled() {
 			c.Runs[i].Unsettled = describeFinalResidual(&s)
@@ -238,6 +245,7 @@ func compareRuns(all []loadedRun, times []criticalPathAnalysis, target *Target) 
 	for _, p := range c.Pools {
 		coarse := slices.ContainsFunc(p.Runs, func(i int) bool { return c.Runs[i].Coarse })
 		for _, i := range p.Runs {
+			c.Runs[i].secondsToTarget = all[i].boundTimeToTarget(c.Metric, c.Runs[i].TimeToTarget)
 			c.Runs[i].Label, c.Runs[i].Coarse = p.Label, coarse // timing only the slower runs would mislead
 			if c.Runs[i].Varied = p.Varied; len(p.Runs) > 1 {
 				c.Runs[i].Label += fmt.Sprintf(", seed %d", c.Runs[i].Seed)

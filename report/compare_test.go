@@ -112,7 +112,7 @@ func TestCompareDoubtsTimesOfFewEvaluations(t *testing.T) {
 	}
 	const want = "Too few evaluations to time rare: set evaluate.every to 1, or to a short time."
 	if got := summariseComparison(wrapRuns(runs), c); c.describeRarelyEvaluatedRuns() != want || len(got) != 2 ||
-		!strings.HasPrefix(got[0], "every and rare are equally good: ") || got[1] != want {
+		!strings.HasPrefix(got[0], "No winner: the evaluations of rare do not cover 4 s to 5 s") || got[1] != want {
 		t.Errorf("the page says %q", got)
 	}
 }
@@ -179,7 +179,7 @@ func TestComparePoolsSeeds(t *testing.T) {
 	must(t, err)
 	want := [][]string{
 		{
-			"run", "best test accuracy", "late mean", "time to test accuracy 0.5 (s)", "times faster",
+			"run", "best test accuracy", "tail mean", "time to test accuracy 0.5 (s)", "times faster",
 			"bytes up and down to test accuracy 0.5 (B)",
 		},
 		{"slow", "0.55 ± 0.15", "0.55 ± 0.15", "100 (1 of 2)", "1 (1 of 2)", "550 (1 of 2)"},
@@ -286,7 +286,7 @@ func TestReportSaysInWordsWhatHappened(t *testing.T) {
 		headline: show(nil, a),
 		"The run reached test accuracy 0.75 as the mean of five evaluations after 480 s":   show(target, a),
 		"b reached test accuracy 0.75 first, after 50 s of virtual time: 9.6 times faster": show(target, a, b),
-		" is best: a late mean of 0.":                 show(nil, b, a),
+		"No winner: b leads a by 0.":                  show(nil, b, a),
 		"Data: t.csv, 6 rows.":                        show(nil, b, a),
 		"Data: t.csv, 6 rows; 2 clients have 1 to 5.": show(nil, a, a),
 		"No config reached test accuracy 0.99":        show(&Target{"test_accuracy", .99}, a, b),

@@ -26,9 +26,9 @@ func comparisonPage(runs []loadedRun, c Comparison) page {
 		Alert:  failureAlert(c),
 		Lede:   append(summariseComparison(runs, c), describeData(runs)...),
 		Sections: nonEmptySections(
+			overlaidCurvesSection(runs, c),
 			resultsSection(c),
 			comparedMethodsSection(c),
-			overlaidCurvesSection(runs, c),
 			criticalPathComparison(c),
 			biasComparison(runs, c),
 			section{ID: "statistics", Title: "All statistics", Panels: []panel{{Grid: c.fitResultTable(true), Wide: true}}}.foldAway(),
@@ -82,7 +82,14 @@ func summariseComparison(runs []loadedRun, c Comparison) []string {
 		return []string{"The runs solve different problems, so they are not ranked."}
 	}
 	if c.Target != nil && c.describeRarelyEvaluatedRuns() == "" {
-		return append(describeFastestConfig(c, c.clock), c.Caveats()...)
+		lede := describeFastestConfig(c, c.clock)
+		if l := c.computeLeadByTime(); l != nil && l.describeDoubt() != "" && !c.allWaterFillingGames {
+			lede = slices.Insert(lede, 0, c.describeLead(l))
+		}
+		return append(lede, slices.DeleteFunc(c.Caveats(), func(text string) bool { return text == lede[0] })...)
+	}
+	if c.describeLeadOverRunnerUp() != "" { // the verdict is the first caveat
+		return c.Caveats()
 	}
 	larger := runs[0].Summary.LargerIsBetter(c.Metric)
 	best := c.groupsWithLowestValue(func(p Pool) float64 {
@@ -102,9 +109,12 @@ func summariseComparison(runs []loadedRun, c Comparison) []string {
 	}
 	result := metricLabel(c.Metric) + " " + p.Figures[c.rankingKey()].String()
 	if !c.allWaterFillingGames {
-		result = "a late mean of " + formatColumn([]Estimate{p.Figures[c.rankingKey()]}, 4)[0] + " in " + metricLabel(c.Metric)
+		result = "a tail mean of " + formatColumn([]Estimate{p.Figures[c.rankingKey()]}, 4)[0] + " in " + metricLabel(c.Metric)
 	}
 	lede := []string{fmt.Sprintf("%s is best: %s%s.", p.Label, result, costs)}
+	if !c.allWaterFillingGames { // no test has compared it with another config
+		lede = []string{fmt.Sprintf("%s has %s%s.", p.Label, result, costs)}
+	}
 	if len(best) > 1 {
 		lede = []string{fmt.Sprintf("%s are equally good: %s.", c.joinLabels(best), result)}
 	}
@@ -284,7 +294,7 @@ func resultsSection(c Comparison) section {
 		notes = append(notes, fmt.Sprintf("Speeds are relative to %s.", c.Pools[0].Label))
 	}
 	if !c.allWaterFillingGames {
-		notes = append(notes, lateMeanExplanation, biasExplanation)
+		notes = append(notes, "The tail mean is the mean of a run's curve over "+c.Tail.describe(c.clock)+".", biasExplanation)
 	}
 	return section{
 		ID: "runs", Title: "Results", Panels: []panel{{Grid: c.fitResultTable(false), Wide: true, Notes: c.Notes()}},
@@ -324,7 +334,7 @@ func biasComparison(runs []loadedRun, c Comparison) section {
 		marks = append(marks, legendEntry{p.Label, "", i})
 	}
 	first := runs[0].Summary.Bias.Classes
-	if len(first) < 2 || len(c.Pools) > 6 || c.allWaterFillingGames || runs[0].Summary.Privacy.HidesUpdates() {
+	if len(first) < 2 || len(c.Pools) > 6 || slices.ContainsFunc(runs, func(l loadedRun) bool { return !HasBias(l.Loaded) }) {
 		return section{}
 	}
 	for k, class := range first {

@@ -3,13 +3,9 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"math"
-	"path/filepath"
+	"strings"
 
-	"weir/config"
 	"weir/config/advice"
-	"weir/fleet"
-	"weir/record"
 	"weir/report/causes"
 	"weir/report/chart"
 )
@@ -19,13 +15,16 @@ const maxCriticalPathClients = 5
 
 // phaseLegends holds the description and colour of each phase of the critical path.
 var phaseLegends = map[causes.Phase]legendEntry{
-	causes.Queue:    {"a version was available, but no client had been assigned to it", "", 7},
-	causes.Log:      {"assignments were being committed to the coordinator's raft log", "", 6},
-	causes.Download: {"clients were downloading the model", "", 5},
-	causes.Compute:  {"clients were computing", "", 0},
-	causes.Upload:   {"clients were uploading updates", "", 1},
-	causes.Window:   {"updates had arrived, but the next version was not due yet", "", 4},
-	causes.Leader:   {"the cluster had no leader", "", 3},
+	causes.Queue:      {"a version was available, but no client had been assigned to it", "", 7},
+	causes.Log:        {"assignments were being committed to the coordinator's raft log", "", 6},
+	causes.Download:   {"clients were downloading the model", "", 5},
+	causes.Compute:    {"clients were computing", "", 0},
+	causes.Upload:     {"clients were uploading updates", "", 1},
+	causes.Window:     {"updates had arrived, but the next version was not due yet", "", 4},
+	causes.Leader:     {"the cluster had no leader", "", 3},
+	causes.Process:    {"a client's core or trainer process was busy with another round", "", 2},
+	causes.Evaluation: {"a client's trainer process was evaluating", "", 3},
+	causes.Function:   {"the aggregation or selection function was running", "", 4},
 }
 
 // criticalPathSection shows the critical path of a run, broken down by phase and by client.
@@ -36,7 +35,7 @@ func criticalPathSection(r ComparedRun) section {
 	}
 	path := panel{Title: "What the run waited for", Wide: true}
 	var parts []chart.Segment
-	for p := causes.Queue; p <= causes.Leader; p++ {
+	for p := causes.Queue; p <= causes.Function; p++ {
 		if v := w.Phases[p]; v >= 0.005 {
 			about := phaseLegends[p]
 			parts = append(parts, chart.Segment{Name: p.String(), Value: v, Color: about.Color, Text: chart.Percent(v)})
@@ -50,7 +49,7 @@ func criticalPathSection(r ComparedRun) section {
 	clients := &htmlTable{Head: []string{"", "share of path", "computing", "network"}}
 	for _, k := range w.Clients[:min(len(w.Clients), maxCriticalPathClients)] {
 		clients.Rows = append(clients.Rows, []cell{
-			{Text: fmt.Sprintf("client %d", k.Client)},
+			{Text: r.nameClient(k.Client)},
 			{Text: chart.Percent(k.Share), Bar: int(100 * k.Share / w.Clients[0].Share)},
 			{Text: chart.Percent(k.Phases[causes.Compute])},
 			{Text: chart.Percent(k.Phases[causes.Upload] + k.Phases[causes.Download])},
@@ -82,91 +81,56 @@ func criticalPathSection(r ComparedRun) section {
 	return s
 }
 
-// DescribeBottleneck describes the run's bottleneck and suggests a remedy. It returns "" if the run
-// waited only for its aggregation policy and for ordinary computation.
+// waitNames names the phases that are worth a sentence, to follow "waited for".
+var waitNames = map[string]string{
+	causes.Upload.String():     "uploads",
+	causes.Download.String():   "downloads",
+	causes.Log.String():        "the coordinator's raft log",
+	causes.Leader.String():     "leader elections",
+	causes.Process.String():    "a process or core that clients share (--workers, problem.processes)",
+	causes.Evaluation.String(): "evaluations in the trainer's process (evaluate.every)",
+	causes.Function.String():   "the aggregation or selection function",
+}
+
+// minSharedProcessShare is the share of the rounds' time from which waiting for a process is mentioned.
+const minSharedProcessShare = 0.2
+
+// DescribeSharedProcesses says how long the rounds waited for a process, or returns "" if they hardly did.
+// The critical path of an asynchronous run may avoid these waits.
+func (r ComparedRun) DescribeSharedProcesses() string {
+	var parts []string
+	for _, p := range []causes.Phase{causes.Process, causes.Evaluation} {
+		if r.Waits != nil && r.Waits.Rounds[p] >= minSharedProcessShare {
+			parts = append(parts, chart.Percent(r.Waits.Rounds[p])+" of the rounds' time for "+waitNames[p.String()])
+		}
+	}
+	return strings.Join(parts, ", and ")
+}
+
+// DescribeBottleneck describes the run's bottleneck. It returns "" if the run waited only for its
+// aggregation policy and for ordinary computation.
 func (r ComparedRun) DescribeBottleneck() string {
 	if r.Waits == nil {
 		return ""
 	}
-	if len(r.Findings) > 0 && r.Findings[0].Share >= minWaitedShare {
-		f := r.Findings[0]
-		return fmt.Sprintf("%s of the time for %s; %s", chart.Percent(f.Share), nameFinding(f), r.adviseOnFinding(f))
-	}
-	c := r.Waits.Culprit
-	what, next := "", ""
+	c, shared := r.Waits.Culprit, r.DescribeSharedProcesses()
+	text := chart.Percent(c.Share) + " of the time for " + cmp.Or(waitNames[c.Phase], "the work")
 	switch {
-	case c.Phase == causes.Upload.String():
-		what, next = "uploads", r.adviceForConfig(r.adviseOnUploads)
-	case c.Phase == causes.Download.String():
-		what, next = "downloads", r.adviceForConfig(r.adviseOnDownloads)
-	case c.Phase == causes.Log.String() && r.hasNodeLoads:
-		what, next = "the coordinator's raft log", "the disks do not explain it: check the nodes' CPU load and the latency between them"
-	case c.Phase == causes.Log.String():
-		what, next = "the coordinator's raft log", "weir status shows the nodes' disk latency"
-	case c.Phase == causes.Leader.String():
-		what, next = "leader elections", "see the nodes' logs: nodes need enough CPU, fast disks and reliable links to each other"
+	case c.Phase == causes.Process.String() || c.Phase == causes.Evaluation.String() || c.Phase == causes.Function.String():
+		return text
+	case len(r.Findings) > 0 && r.Findings[0].Share >= minWaitedShare:
+		text = chart.Percent(r.Findings[0].Share) + " of the time for " + nameFinding(r.Findings[0])
 	case c.Client != nil:
-		what, next = "the work", r.adviceForConfig(func(cfg config.Config) string {
-			return advice.WaitLess(cfg, r.meanLocalSteps(cfg), r.culpritDataShare)
-		})
-	default:
-		return ""
+		if text += " of " + r.nameClient(*c.Client); c.Slower > 0 {
+			text += fmt.Sprintf(", %s times as slow as the median", chart.Number(c.Slower))
+		}
+	case waitNames[c.Phase] == "":
+		return shared
 	}
-	text := fmt.Sprintf("%s of the time for %s", chart.Percent(c.Share), what)
-	if c.Client != nil {
-		text += fmt.Sprintf(" of client %d", *c.Client)
+	if shared == "" && c.Client != nil && r.adviseQuorum != nil { // the times of clients that share a process depend on each other
+		return text + advice.After("; ", r.adviseQuorum())
 	}
-	if c.Slower > 0 {
-		text += fmt.Sprintf(", %s times as slow as the median", chart.Number(c.Slower))
-	}
-	return text + advice.After("; ", next)
-}
-
-// adviceForConfig applies an advice function to the run's config. It returns "" if the config is
-// unreadable.
-func (r ComparedRun) adviceForConfig(of func(config.Config) string) string {
-	cfg, err := config.Load(filepath.Join(r.Dir, record.ConfigFile), nil)
-	if err != nil {
-		return ""
-	}
-	return of(cfg)
-}
-
-// packetPayloadBytes is the payload of one network packet. Smaller transfers are not any faster.
-const packetPayloadBytes = 1400
-
-// adviseOnUploads advises smaller updates, or more local work if latency dominates the upload time.
-func (r ComparedRun) adviseOnUploads(cfg config.Config) string {
-	if r.isLatencyBound(r.BytesUp, cfg.Clients.Link.Up, cfg) {
-		return advice.WorkMore(cfg)
-	}
-	return advice.SendLess(cfg)
-}
-
-// adviseOnDownloads is like adviseOnUploads, for versions.
-func (r ComparedRun) adviseOnDownloads(cfg config.Config) string {
-	if r.isLatencyBound(r.BytesDown, cfg.Clients.Link.Down, cfg) {
-		return advice.WorkMore(cfg)
-	}
-	return cmp.Or(advice.DownloadLess(cfg), advice.WorkMore(cfg))
-}
-
-// isLatencyBound reports whether smaller transfers would be hardly faster. The bytes are the run's total in
-// one direction, and rate is the config's bandwidth in that direction.
-func (r ComparedRun) isLatencyBound(bytes uint64, rate fleet.Rate, cfg config.Config) bool {
-	size := int(bytes / max(1, r.Sent))
-	if r.Kind == "sim" {
-		return rate.Time(size) < int64(cfg.Clients.Link.Latency)
-	}
-	return size <= packetPayloadBytes
-}
-
-// meanLocalSteps returns the mean number of local steps per round, or 0 if it is unknown.
-func (r ComparedRun) meanLocalSteps(cfg config.Config) int {
-	if cfg.Local.Batch <= 0 || r.Committed == 0 {
-		return 0
-	}
-	return int(math.Ceil(float64(r.Samples) / float64(r.Committed) / float64(cfg.Local.Batch)))
+	return text + advice.After(", and ", shared)
 }
 
 // littlesLawPanel shows the terms of Little's law, which relates staleness to concurrency.
@@ -219,7 +183,7 @@ func criticalPathComparison(c Comparison) section {
 			}
 		}
 	}
-	for phase := causes.Queue; phase <= causes.Leader; phase++ {
+	for phase := causes.Queue; phase <= causes.Function; phase++ {
 		column(phase.String(), phaseLegends[phase].Color, func(w *causes.Shares) float64 { return w.Phases[phase] })
 	}
 	column("top client", 7, func(w *causes.Shares) float64 {

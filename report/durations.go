@@ -52,7 +52,7 @@ func (g *durationGroup) formatRange() string {
 
 // roundDuration returns a round's training time. It is rounded to microseconds, because equal
 // durations differ in their last bits as differences of timestamps.
-func roundDuration(u record.UpdateRow) float64 { return math.Round((u.Finished-u.Started)*1e6) / 1e6 }
+func roundDuration(u record.UpdateRow) float64 { return math.Round(u.TrainingSeconds()*1e6) / 1e6 }
 
 // groupByDuration groups rounds into quartiles of their duration, and also returns the total. Rounds of equal
 // duration stay together. Duplicates are left out, and so are updates that still waited for their version.

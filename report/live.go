@@ -18,7 +18,7 @@ type LivePage struct {
 	Figures  []KeyStatistic
 	History  *record.History
 	Summary  record.Summary // the run so far; only Name, Kind, Metrics and Staleness are used
-	Machines []Table        // shown before the charts
+	Machines []Table        // shown after the learning curves
 	Tables   []Table        // shown after the charts
 	Source   string
 	Over     bool // the run has finished, so the values are final
@@ -69,7 +69,7 @@ func (l LivePage) buildPage() page {
 	sections[0].Title = "Learning curves"
 	sections[1].Title = "Staleness"
 	for i, t := range l.Machines {
-		sections = slices.Insert(sections, i, t.toSection())
+		sections = slices.Insert(sections, 1+i, t.toSection())
 	}
 	for _, t := range l.Tables {
 		sections = append(sections, t.toSection())

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"weir/config"
-	"weir/config/advice"
 	"weir/record"
 	"weir/report/causes"
 	"weir/report/chart"
@@ -21,16 +19,15 @@ const maxTableWorkers = 20
 // minWaitedShare is the share of the critical path below which a slow machine is no bottleneck.
 const minWaitedShare = 0.05
 
-// DescribeCauses returns a sentence for each cause of a slow cluster, with the setting that would
-// help. The first sentence has the most costly cause.
+// DescribeCauses returns a sentence for each cause of a slow cluster, the most costly first.
 func (r ComparedRun) DescribeCauses() (sentences []string) {
 	for _, f := range r.Findings {
-		if f.Share < minWaitedShare { // no setting can save a wait that did not happen
+		if f.Share < minWaitedShare {
 			sentences = append(sentences, describeFinding(f, ", although the run hardly waited for it")+".")
 			continue
 		}
 		waited := ", and the run waited " + chart.Percent(f.Share) + " of the time for it"
-		sentences = append(sentences, describeFinding(f, waited)+advice.After("; ", r.adviseOnFinding(f))+".")
+		sentences = append(sentences, describeFinding(f, waited)+".")
 	}
 	if text := r.DescribeBottleneck(); sentences == nil && text != "" && r.Kind == "cluster" {
 		return []string{"The run waited " + text + "."}
@@ -85,31 +82,6 @@ func nameFinding(f causes.Finding) string {
 	}
 }
 
-// adviseOnFinding returns the setting that would help or, if there is none, what to change on the machine.
-func (r ComparedRun) adviseOnFinding(f causes.Finding) string {
-	switch f.Resource {
-	case causes.WorkerCompute:
-		w := r.Workers[slices.IndexFunc(r.Workers, func(w causes.WorkerShare) bool { return w.Name == f.Machine })]
-		return cmp.Or(r.adviceForConfig(func(c config.Config) string {
-			return advice.SpareWorker(c, w.Clients, r.meanLocalSteps(c), w.DataShare)
-		}),
-			"give it fewer clients in the cluster file, or a faster machine")
-	case causes.NodeDisk:
-		return cmp.Or(r.adviceForConfig(advice.WorkMore), "put the node's --dir on a faster disk")
-	default:
-		return cmp.Or(r.adviceForConfig(r.adviseOnTraffic), "only a faster link helps")
-	}
-}
-
-// adviseOnTraffic advises compression in the direction with more bytes. Uncompressed updates come
-// first, because the nodes replicate them.
-func (r ComparedRun) adviseOnTraffic(cfg config.Config) string {
-	if r.BytesDown > 2*r.BytesUp {
-		return r.adviseOnDownloads(cfg)
-	}
-	return cmp.Or(r.adviseOnUploads(cfg), advice.WorkMore(cfg))
-}
-
 // FormatRate formats bits per second, or returns a dash for 0, which means unknown.
 func FormatRate(bitsPerSecond float64) string {
 	if bitsPerSecond == 0 {
@@ -142,7 +114,7 @@ func (r ComparedRun) WorkerTable() [][]string {
 			FormatRate(w.UpRate), FormatRate(w.DownRate), chart.Percent(w.Phases.ClientTime()),
 		})
 	}
-	return rows
+	return omitEmptyColumns(rows)
 }
 
 // NodeTable returns a header and a row for each node, or nil without nodes.
@@ -163,7 +135,7 @@ func NodeTable(nodes []record.Node) [][]string {
 		}
 		rows = append(rows, row)
 	}
-	return rows
+	return omitEmptyColumns(rows)
 }
 
 // SelectIncidents returns the events that an operator should know of: alarms, lost workers and

@@ -12,7 +12,7 @@ import (
 	"weir/record"
 )
 
-func TestThePageBeginsWithCauseAndMachines(t *testing.T) {
+func TestThePageBeginsWithCauseAndCurves(t *testing.T) {
 	l, err := record.Open(sample{policy: "fedavg", versions: 40}.folder(t))
 	must(t, err)
 	l.Summary.Kind, l.Summary.Workers = "cluster", []record.Worker{{Name: "w0"}, {Name: "w1"}, {Name: "w2"}}
@@ -28,7 +28,7 @@ func TestThePageBeginsWithCauseAndMachines(t *testing.T) {
 	var page bytes.Buffer
 	must(t, Write(&page, []*record.Loaded{l}, nil))
 	rest := page.String()
-	for _, want := range []string{`"lede">Worker w1 computes slowly`, "worker lost", `id="machines"`, `id="learning"`} {
+	for _, want := range []string{`"lede">Worker w1 computes slowly`, `id="learning"`, "worker lost", `id="machines"`} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, want); !found {
 			t.Fatalf("%q is missing or out of order", want)

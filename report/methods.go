@@ -125,8 +125,8 @@ func (l loadedRun) describeResidualTrend() string {
 func (l loadedRun) describeDiscounts() string {
 	d := l.Summary.Staleness.Discount
 	switch {
-	case d == nil:
-		return "The record does not have the discounts."
+	case !HasDiscounts(l.Loaded):
+		return ""
 	case d.Min == 1:
 		return "Discounted no update."
 	}
@@ -201,7 +201,7 @@ func discountPanel(l loadedRun) panel {
 			byStaleness[u.Staleness], isDiscounted = append(byStaleness[u.Staleness], u.Discount), isDiscounted || u.Discount != 1
 		}
 	}
-	if !isDiscounted {
+	if !isDiscounted || usesOwnWeights(l.Loaded) {
 		return panel{}
 	}
 	line := chart.Series{Name: "discount"}

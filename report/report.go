@@ -41,6 +41,15 @@ type page struct {
 	Over          bool // the run has finished, so the values are final
 }
 
+// CountLeadingSections returns how many sections precede the key statistics: the learning curves do, so
+// that they are on the first screen.
+func (p page) CountLeadingSections() int {
+	if len(p.Sections) > 0 && p.Sections[0].ID == "learning" {
+		return 1
+	}
+	return 0
+}
+
 // cspHashes holds the Content-Security-Policy hashes of the page's inline style and script.
 type cspHashes struct{ Style, Script string }
 
@@ -251,10 +260,13 @@ func Finish(r *record.Run, s record.Summary, m record.Model) (*record.Loaded, er
 	return l, WriteFile(filepath.Join(r.Dir, record.ReportFile), []*record.Loaded{l}, nil)
 }
 
-// dropEmptyPanels removes empty panels, and reports whether any remain.
+// dropEmptyPanels removes empty panels and columns, and reports whether any remain.
 func (s *section) dropEmptyPanels() bool {
 	kept := s.Panels[:0]
 	for _, p := range s.Panels {
+		if p.Grid != nil {
+			p.Grid.dropEmptyColumns()
+		}
 		if p.Chart != "" || p.Views != nil || p.Rows != nil || p.Grid != nil || p.Code != "" || p.Items != nil {
 			kept = append(kept, p)
 		}

@@ -21,12 +21,15 @@ func singleRunPage(l loadedRun, c Comparison) page {
 	s := l.Summary
 	kind := map[string]string{"sim": "simulated run", "cluster": "run on a cluster"}[s.Kind]
 	sections := nonEmptySections(append(
-		append([]section{eventsSection(l), machinesSection(l, c.Runs[0])}, l.resultSections(c.Target)...),
+		l.resultSections(c.Target),
+		eventsSection(l),
+		machinesSection(l, c.Runs[0]),
 		selectionSection(l),
 		stalenessSection(l, c.Runs[0].Little),
 		compressionSection(l),
 		criticalPathSection(c.Runs[0]),
 		timelineSection(l),
+		clientNamesSection(l).foldAway(),
 		durationSection(l).foldAway(),
 		outerStepSection(l).foldAway(),
 		costSection(l).foldAway(),
@@ -39,7 +42,7 @@ func singleRunPage(l loadedRun, c Comparison) page {
 		Lede: slices.Concat(c.Runs[0].DescribeCauses(), l.withSitesHeadline(l.summarySentences(c)),
 			l.describeEmulation(), describeData([]loadedRun{l})),
 		Figures:  l.keyStatistics(),
-		Sections: append(nonEmptySections(methodsSection(l, sections)), sections...),
+		Sections: slices.Insert(sections, page{Sections: sections}.CountLeadingSections(), nonEmptySections(methodsSection(l, sections))...),
 		Source:   l.Dir, HasNavigation: true,
 	}
 }
@@ -62,7 +65,7 @@ func (l loadedRun) resultSections(target *Target) []section {
 	if l.isWaterFillingGame() {
 		return gameRunSections(l, target)
 	}
-	return []section{sitesSection(l), learningSection(l, target), classificationSection(l), biasSection(l)}
+	return []section{learningSection(l, target), sitesSection(l), classificationSection(l), biasSection(l)}
 }
 
 // isWaterFillingGame reports whether the run solves a water-filling game. Its clients own separate
@@ -134,7 +137,7 @@ func (l loadedRun) summarySentences(c Comparison) []string {
 		lede = append(lede, fmt.Sprintf("The target was reached after %s (version %s%s).", chart.Time(t.Seconds),
 			chart.Count(t.Versions), describeTraffic(s.Privacy, ", ", t.BytesUp, cmp.Or(t.BytesDown, s.Bytes.Down))))
 	}
-	if len(s.Bias.Classes) > 0 && s.Updates.Committed > 0 && !l.isWaterFillingGame() && !math.IsNaN(s.Bias.TotalVariation) {
+	if len(s.Bias.Classes) > 0 && HasBias(l.Loaded) {
 		lede = append(lede, describeBias(s.Bias.TotalVariation, expectedSamplingBias(s.Bias.Target, s.Updates.Committed)))
 		if b := s.Bias.OfWeights; b != nil {
 			lede = append(lede, "That counts the clients' unequal numbers of local steps. The weights alone have a bias of "+formatBias(*b)+".")
@@ -216,6 +219,10 @@ func describeBias(bias, chance float64) string {
 	if bias < 0.05 {
 		return fmt.Sprintf("Clients were weighted in proportion to their data: aggregation bias %s (total variation distance; 0 is unbiased, 1 the worst).", formatBias(bias))
 	}
+	if bias <= chance {
+		return fmt.Sprintf("The aggregation bias is %s. In a run this short, chance alone causes a bias of about %s.",
+			formatBias(bias), formatBias(chance))
+	}
 	text := fmt.Sprintf("Clients were not weighted in proportion to their data: aggregation bias %s, so %s of the weight went to different clients than in a data-weighted average.",
 		formatBias(bias), chart.Percent(bias))
 	if chance > bias/2 {
@@ -269,7 +276,7 @@ func (l loadedRun) keyStatistics() []labelledValue {
 		labelledValue{"Updates committed", chart.Count(s.Updates.Committed), "of " + chart.Count(s.Updates.Sent) + " sent"},
 		l.summariseTraffic(),
 		labelledValue{"Staleness", chart.Number(s.Staleness.Mean), fmt.Sprintf("versions on average; 95th percentile %d", s.Staleness.P95)})
-	if len(s.Bias.Classes) > 0 && s.Updates.Committed > 0 && !l.isWaterFillingGame() && !math.IsNaN(s.Bias.TotalVariation) {
+	if len(s.Bias.Classes) > 0 && HasBias(l.Loaded) {
 		return append(f, labelledValue{"Aggregation bias", formatBias(s.Bias.TotalVariation), "0 is unbiased, 1 the worst"})
 	}
 	return append(f, labelledValue{"Clients", chart.Count(uint64(s.Clients)), ""})
@@ -307,7 +314,7 @@ func describeCompressionRatio(sent, dense uint64) string {
 // data.
 func biasSection(l loadedRun) section {
 	b := l.Summary.Bias
-	if l.Summary.Updates.Committed == 0 || len(b.Classes) == 0 || l.Summary.Privacy.HidesUpdates() { // the data's shares are unknown
+	if len(b.Classes) == 0 || !HasBias(l.Loaded) {
 		return section{}
 	}
 	bars := chart.BarChart{
@@ -406,14 +413,23 @@ func costSection(l loadedRun) section {
 			bytes.Rows = append(bytes.Rows, labelledValue{"per update", chart.Size(float64(s.Bytes.Up) / float64(s.Updates.Sent)), "mean upload"})
 		}
 	}
-	return section{ID: "costs", Title: "Communication and time", Panels: []panel{updateOutcomePanel(l), bytes, clientTimePanel(s.Time)}}
+	return section{ID: "costs", Title: "Communication and time", Panels: []panel{updateOutcomePanel(l), bytes, clientTimePanel(&s)}}
 }
 
-func clientTimePanel(t record.TimeShares) panel {
+func clientTimePanel(s *record.Summary) panel {
+	t, busy, waited := s.Time, 0.0, 0.0
+	for _, w := range s.Workers {
+		busy, waited = busy+w.ComputeSeconds, waited+w.WaitSeconds
+	}
+	waiting := t.Compute * waited / cmp.Or(busy, 1)
+	t.Compute -= waiting
 	parts := []chart.Segment{
 		{Name: "computing", Value: t.Compute, Color: 0, Text: chart.Percent(t.Compute)},
 		{Name: "blocked on the network", Value: t.BlockedOnNetwork, Color: 1, Text: chart.Percent(t.BlockedOnNetwork)},
 		{Name: "idle", Value: t.Idle, Color: 7, Text: chart.Percent(t.Idle)},
+	}
+	if waiting > 0 {
+		parts = append(parts, chart.Segment{Name: "waiting for a process", Value: waiting, Color: 2, Text: chart.Percent(waiting)})
 	}
 	p := panel{Title: "Clients' time", Wide: true, Chart: chart.StackedBar{Label: "shares of the clients' time", Parts: parts}.SVG()}
 	if p.Chart == "" {

@@ -23,19 +23,13 @@ type criticalPathAnalysis struct {
 	littlesLaw *causes.LittlesLaw
 	workers    []causes.WorkerShare
 	findings   []causes.Finding
-	// culpritDataShare is the fraction of the data at the client that the run waited for; 0 if unknown.
-	culpritDataShare float64
 }
 
 func analyseCriticalPath(l *record.Loaded) criticalPathAnalysis {
 	c := causes.Analyse(l)
 	shares := c.Shares()
 	workers, findings := c.Diagnose(shares)
-	a := criticalPathAnalysis{timeShares: shares, littlesLaw: c.LittlesLaw(), workers: workers, findings: findings}
-	if shares != nil && shares.Culprit.Client != nil {
-		a.culpritDataShare = c.FindDataShare(*shares.Culprit.Client)
-	}
-	return a
+	return criticalPathAnalysis{timeShares: shares, littlesLaw: c.LittlesLaw(), workers: workers, findings: findings}
 }
 
 // Limits on the evaluations kept in memory. Up to a hundred runs keep all that record.Loaded has.

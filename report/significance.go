@@ -5,8 +5,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-
-	"weir/report/chart"
 )
 
 // winningMargin describes how far the best config is ahead of the runner-up.
@@ -14,7 +12,7 @@ type winningMargin struct {
 	bestLabel  string
 	runnerUp   string   // label of the second-best config
 	difference Estimate // difference in the metric, positive if the best config is better
-	speedup    Estimate // how many times sooner the best config reached the runner-up's best value
+	isResolved bool     // the lead exceeds what the versions without an evaluation could change
 	dissent    []string // the other measures by which another config is ahead
 	isByTime   bool     // difference is in seconds to the target; see computeLeadByTime
 }
@@ -38,49 +36,85 @@ func (c *Comparison) computeLeadOverRunnerUp(runs []loadedRun) *winningMargin {
 	if slices.ContainsFunc(c.Runs, func(r ComparedRun) bool { return r.StoppedBy == "target" }) {
 		return c.computeLeadByTime()
 	}
-	larger := runs[0].Summary.LargerIsBetter(c.Metric)
-	sign := 1.0
-	if larger {
-		sign = -1
-	}
-	value := func(p Pool) float64 { return sign * p.rankingValue(c.rankingKey()) }
-	best, next, found := c.findTwoLowest(value)
-	if !found {
+	if c.listUnrankedPools() != nil {
 		return nil
 	}
-	a, b := c.Pools[best], c.Pools[next]
-	var by, sooner []float64
-	for _, i := range a.Runs {
-		j := c.findRunWithSameSeed(b, i)
-		if c.Runs[i].Seed != c.Runs[j].Seed {
-			continue
-		}
-		by = append(by, sign*(c.Runs[j].lateMean-c.Runs[i].lateMean))
-		sooner = append(sooner, speedupToReachBestValue(runs[i], runs[j], c.Metric, larger))
+	sign := 1.0
+	if runs[0].Summary.LargerIsBetter(c.Metric) {
+		sign = -1
 	}
-	l := &winningMargin{bestLabel: a.Label, runnerUp: b.Label, difference: NewEstimate(by), speedup: NewEstimate(sooner)}
-	if by == nil { // the pools share no seed, so compare them unpaired
-		x, y := a.Figures[c.rankingKey()], b.Figures[c.rankingKey()]
-		l.difference = Estimate{Mean: value(b) - value(a), Error: math.Hypot(x.Error, y.Error), N: min(x.N, y.N), Of: min(x.N, y.N)}
+	l, best := c.measureLead("tail_mean", sign, func(r *ComparedRun) boundedValue { return r.tailMean })
+	if l != nil {
+		l.dissent = c.listDissentingMeasures(best, sign)
 	}
-	l.dissent = c.listDissentingMeasures(best, sign)
 	return l
 }
 
 // computeLeadByTime is computeLeadOverRunnerUp for runs that stop at their target. They all end near it,
-// so their late means say nothing.
+// so their tail means say nothing.
 func (c *Comparison) computeLeadByTime() *winningMargin {
-	best, next, found := c.findTwoLowest(func(p Pool) float64 { return p.rankingValue("seconds_to_target") })
-	if !found {
-		return nil
+	l, _ := c.measureLead("seconds_to_target", 1, func(r *ComparedRun) boundedValue { return r.secondsToTarget })
+	if l != nil {
+		l.isByTime, l.isResolved = true, l.isResolved && c.describeRarelyEvaluatedRuns() == ""
 	}
+	return l
+}
+
+// measureLead compares the two pools in which sign times a statistic is lowest. It also returns the better one.
+func (c *Comparison) measureLead(key string, sign float64, of func(*ComparedRun) boundedValue) (*winningMargin, int) {
+	best, next, found := c.findTwoLowest(func(p Pool) float64 { return sign * p.rankingValue(key) })
+	if !found {
+		return nil, 0
+	}
+	a, b := c.Pools[best], c.Pools[next]
 	var by []float64
-	for _, i := range c.Pools[best].Runs {
-		if other := c.Runs[c.findRunWithSameSeed(c.Pools[next], i)]; other.Seed == c.Runs[i].Seed {
-			by = append(by, other.TimeToTarget.Seconds-c.Runs[i].TimeToTarget.Seconds)
+	for _, i := range a.Runs {
+		if j := c.findRunWithSameSeed(b, i); c.Runs[i].Seed == c.Runs[j].Seed {
+			by = append(by, sign*(of(&c.Runs[j]).value-of(&c.Runs[i]).value))
 		}
 	}
-	return &winningMargin{bestLabel: c.Pools[best].Label, runnerUp: c.Pools[next].Label, difference: NewEstimate(by), isByTime: true}
+	l := &winningMargin{bestLabel: a.Label, runnerUp: b.Label, difference: NewEstimate(by)}
+	if by == nil { // the pools share no seed, so compare them unpaired
+		x, y := a.Figures[key], b.Figures[key]
+		l.difference = Estimate{Mean: sign * (y.Mean - x.Mean), Error: math.Hypot(x.Error, y.Error), N: min(x.N, y.N), Of: min(x.N, y.N)}
+	}
+	averageBound := func(p Pool, pick func(x, y float64) float64) (mean float64) {
+		for _, i := range p.Runs {
+			v := of(&c.Runs[i])
+			mean += pick(sign*v.low, sign*v.high) / float64(len(p.Runs))
+		}
+		return mean
+	}
+	l.isResolved = !slices.ContainsFunc(c.Pools, func(p Pool) bool {
+		return p.Label != a.Label && averageBound(p, math.Min) <= averageBound(a, math.Max)
+	})
+	return l, best
+}
+
+// describeDoubt says why the lead names no winner, or returns "" if it does.
+func (l *winningMargin) describeDoubt() string {
+	switch {
+	case l.difference.N < 2:
+		return "one seed is not enough to rule out chance"
+	case l.difference.isInsignificant():
+		return "the difference is not statistically significant; run more seeds"
+	case !l.isResolved:
+		return "the evaluations are too far apart to tell; lower evaluate.every"
+	}
+	return ""
+}
+
+// listUnrankedPools returns the pools with a run that ended well, but has no tail mean.
+func (c *Comparison) listUnrankedPools() (all []int) {
+	for i, p := range c.Pools {
+		if slices.ContainsFunc(p.Runs, func(run int) bool {
+			r := &c.Runs[run]
+			return math.IsNaN(r.tailMean.value) && r.Metrics[c.Metric].Evaluations > 0 && !hasEndedEarly(r.StoppedBy)
+		}) {
+			all = append(all, i)
+		}
+	}
+	return all
 }
 
 // findTwoLowest returns the pool with the lowest value, unless that is tied, and the next one.
@@ -124,48 +158,29 @@ func (c *Comparison) listDissentingMeasures(winner int, sign float64) (all []str
 	return all
 }
 
-// speedupToReachBestValue returns the time b took to reach its best value, divided by the time a
-// took to reach the same value. It returns NaN if either time is unknown.
-func speedupToReachBestValue(a, b loadedRun, metric string, larger bool) float64 {
-	follow := func(l loadedRun, value float64) *TargetTracker {
-		c := &TargetTracker{Target: Target{metric, value}, Larger: larger, Best: math.NaN()}
-		for _, v := range l.Evaluated {
-			c.Add(v)
-		}
-		return c
-	}
-	level := follow(b, math.NaN()).Best
-	first, other := follow(a, level).Reached, follow(b, level).Reached
-	if first == nil || other == nil || first.Seconds == 0 {
-		return math.NaN()
-	}
-	return other.Seconds / first.Seconds
-}
-
 // describeLeadOverRunnerUp says how much better the best config is than the runner-up, and whether
 // the difference is significant. It returns "" if no single config is best.
 func (c Comparison) describeLeadOverRunnerUp() string {
-	l := c.leadOverRunnerUp
-	if l == nil || l.difference.N == 0 {
-		return ""
+	if l := c.leadOverRunnerUp; l != nil {
+		return c.describeLead(l)
 	}
-	text := fmt.Sprintf("%s is better than %s by %s in the late mean of %s (%s)", l.bestLabel, l.runnerUp,
-		l.difference, metricLabel(c.Metric), plural(uint64(l.difference.N), "seed"))
+	if unranked := c.listUnrankedPools(); unranked != nil && len(c.Pools) > 1 && c.sameProblem && !c.allWaterFillingGames {
+		return fmt.Sprintf("No winner: the evaluations of %s do not cover %s; lower evaluate.every.",
+			c.joinLabels(unranked), c.Tail.describe(c.clock))
+	}
+	return ""
+}
+
+func (c Comparison) describeLead(l *winningMargin) string {
+	seeds := plural(uint64(l.difference.N), "seed")
+	margin := fmt.Sprintf("%s in the mean %s over %s (%s)", l.difference, metricLabel(c.Metric), c.Tail.describe(c.clock), seeds)
+	text := fmt.Sprintf("%s is better than %s by %s.", l.bestLabel, l.runnerUp, margin)
 	if l.isByTime {
-		text = fmt.Sprintf("%s reaches the target %s s sooner than %s (%s)", l.bestLabel, l.difference, l.runnerUp,
-			plural(uint64(l.difference.N), "seed"))
+		margin = fmt.Sprintf("%s s to the target (%s)", l.difference, seeds)
+		text = fmt.Sprintf("%s reaches the target %s s sooner than %s (%s).", l.bestLabel, l.difference, l.runnerUp, seeds)
 	}
-	switch s := l.speedup; {
-	case l.difference.isInsignificant():
-		text += ": the difference is not statistically significant; run more seeds"
-	case l.isByTime:
-	case s.N == s.Of && s.Mean >= 1.1:
-		text += fmt.Sprintf(", and reached the same quality %s times sooner", chart.Number(s.Mean))
-	case s.N == s.Of && s.Mean <= 1/1.1:
-		text += fmt.Sprintf(", but took %s times as long to reach the same quality", chart.Number(1/s.Mean))
+	if doubt := l.describeDoubt(); doubt != "" {
+		text = fmt.Sprintf("No winner: %s leads %s by %s, but %s.", l.bestLabel, l.runnerUp, margin, doubt)
 	}
-	if l.difference.N == 1 {
-		text += ". One seed is not enough to rule out chance"
-	}
-	return strings.Join(append([]string{text + "."}, l.dissent...), " ")
+	return strings.Join(append([]string{text}, l.dissent...), " ")
 }

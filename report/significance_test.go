@@ -23,23 +23,22 @@ func TestComparisonSaysWhetherTheLeadIsChance(t *testing.T) {
 	}{
 		{
 			seeded("a", 1, .8), seeded("b", 10, .75),
-			"a is better than b by 0.05 in the late mean of test accuracy (1 seed), and reached the same quality 12.2 times sooner. " +
-				"One seed is not enough to rule out chance.",
+			"No winner: a leads b by 0.05 in the mean test accuracy over versions 9.6 to 12 (1 seed), " +
+				"but one seed is not enough to rule out chance.",
 		},
 		{
 			seeded("a", 1, .81, .83, .85), seeded("b", 1, .70, .73, .73),
-			"a is better than b by 0.1100 ± 0.0058 in the late mean of test accuracy (3 seeds), and reached the same quality 1.3 times sooner.",
+			"a is better than b by 0.1100 ± 0.0058 in the mean test accuracy over versions 9.6 to 12 (3 seeds).",
 		},
 		{
 			seeded("steady", 1, .8),
 			[]*record.Loaded{scripted(t, "spiky", 1, 0, .2, .85, .6, .6, .6, .6, .6, .6)},
-			"steady is better than spiky by 0.2 in the late mean of test accuracy (1 seed), " +
-				"but took 1.17 times as long to reach the same quality. " +
-				"One seed is not enough to rule out chance. By the best single evaluation, spiky is ahead.",
+			"No winner: steady leads spiky by 0.1888 in the mean test accuracy over 6.4 s to 8 s of virtual time (1 seed), " +
+				"but one seed is not enough to rule out chance. By the best single evaluation, spiky is ahead.",
 		},
 		{
 			seeded("a", 1, .80, .82, .84), seeded("b", 1, .83, .79, .81),
-			"a is better than b by 0.010 ± 0.020 in the late mean of test accuracy (3 seeds): " +
+			"No winner: a leads b by 0.010 ± 0.020 in the mean test accuracy over versions 9.6 to 12 (3 seeds), but " +
 				"the difference is not statistically significant; run more seeds.",
 		},
 		{seeded("a", 1, .8), seeded("b", 1, .8), ""}, // none is best

@@ -11,13 +11,13 @@ import (
 
 // minorColumns are the statistics that only the page's full table and the JSON output have.
 var minorColumns = []string{
-	"last10_mean", "last50_mean", "best_minus_first", "median_client", "best_client", "client_deviation", "bytes_to_target",
+	"late_mean", "last10_mean", "last50_mean", "best_minus_first", "median_client", "best_client", "client_deviation", "bytes_to_target",
 	"bytes_saved", "versions", "updates_per_second", "gini",
 }
 
 // isMinor reports whether the main table leaves a statistic out.
 func (c *Comparison) isMinor(key string) bool {
-	return slices.Contains(minorColumns, key) || key == "final" && !c.allWaterFillingGames ||
+	return slices.Contains(minorColumns, key) || key == "final" && !c.allWaterFillingGames && c.listUnrankedPools() == nil ||
 		key == "seconds" && slices.ContainsFunc(c.Pools, func(p Pool) bool { return p.Figures["seconds_to_target"].N > 0 })
 }
 
@@ -29,14 +29,14 @@ func (c *Comparison) resultTable(isFull bool) *htmlTable {
 	for i, p := range c.Pools {
 		g.Rows = append(g.Rows, []cell{{Text: p.Label, Color: i, Swatch: true}})
 	}
-	always := 2 + len(c.privacyColumns()) // the best value and the late mean, or a game's residual and sum rate
+	always := 2 + len(c.privacyColumns()) // the best value and the tail mean, or a game's residual and sum rate
 	columns, areChosen := c.columns(), !isFull && len(c.chosenColumns) > 0
 	if areChosen {
 		columns = c.selectChosenColumns()
 	}
 	for n, column := range columns {
 		digits := 3
-		if n < always || slices.Contains([]string{"final", "last10_mean", "last50_mean"}, column.key) {
+		if n < always || slices.Contains([]string{"final", "late_mean", "last10_mean", "last50_mean"}, column.key) {
 			digits = 4
 		}
 		name, texts := c.formatFigures(column.key, column.unit, digits)
@@ -133,14 +133,5 @@ func formatColumn(all []Estimate, digits int) (texts []string) {
 
 // Table returns the main statistics in which the configs differ: a header row, then a row per config.
 func (c *Comparison) Table() [][]string {
-	g := c.resultTable(false)
-	rows := [][]string{g.Head}
-	for _, r := range g.Rows {
-		var texts []string
-		for _, cell := range r {
-			texts = append(texts, cell.Text)
-		}
-		rows = append(rows, texts)
-	}
-	return rows
+	return c.resultTable(false).toText()
 }

@@ -176,8 +176,9 @@ func updatesAssignedBy(end float64, updates []record.UpdateRow) []record.UpdateR
 func (w clientActivity) timelineLane() chart.Lane {
 	lane := chart.Lane{Name: fmt.Sprintf("client %d", w.client)}
 	for _, u := range w.updates {
-		lane.Wait = append(lane.Wait, chart.Span{From: u.Assigned, To: u.Started}, chart.Span{From: u.Finished, To: u.Arrived})
-		lane.Work = append(lane.Work, chart.Span{From: u.Started, To: u.Finished})
+		began := u.Started + u.ProcessSeconds + u.EvaluationSeconds
+		lane.Wait = append(lane.Wait, chart.Span{From: u.Assigned, To: began}, chart.Span{From: u.Finished, To: u.Arrived})
+		lane.Work = append(lane.Work, chart.Span{From: began, To: u.Finished})
 		if u.Verdict != "admitted" {
 			lane.Cross = append(lane.Cross, u.Arrived)
 		}

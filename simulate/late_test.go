@@ -29,7 +29,7 @@ func TestLatePartsAreNotLost(t *testing.T) {
 }
 
 // Where updates are averaged, a slow client's next update asks for what the last one did, and does
-// not grow. Its warning names the limit, and what it advises ends it.
+// not grow. Its warning names the limit, and relaxing the limit ends it.
 func TestLateUpdatesAreNoDebt(t *testing.T) {
 	run := func(sets ...string) record.Summary {
 		small := []string{
@@ -43,10 +43,10 @@ func TestLateUpdatesAreNoDebt(t *testing.T) {
 		sets, advised []string
 		warning       string
 	}{
-		{[]string{quorum}, []string{"aggregate={kind: fedavg, quorum: 1}"}, "aggregate.quorum=1"},
-		{[]string{quorum}, []string{"aggregate={kind: fedavg, quorum: 0.8, memory: mean}"}, "aggregate.memory=mean"},
-		{[]string{deadline}, []string{"aggregate={kind: fedavg, deadline: 100s}"}, "a larger aggregate.deadline"},
-		{[]string{"aggregate.kind=fedasync", most}, []string{"aggregate.kind=fedasync", "staleness.max=1000"}, "a larger staleness.max"},
+		{[]string{quorum}, []string{"aggregate={kind: fedavg, quorum: 1}"}, "aggregate.quorum"},
+		{[]string{quorum}, []string{"aggregate={kind: fedavg, quorum: 0.8, memory: mean}"}, "aggregate.quorum"},
+		{[]string{deadline}, []string{"aggregate={kind: fedavg, deadline: 100s}"}, "aggregate.deadline"},
+		{[]string{"aggregate.kind=fedasync", most}, []string{"aggregate.kind=fedasync", "staleness.max=1000"}, "staleness.max"},
 	} {
 		before, after := run(c.sets...), run(c.advised...)
 		if before.Updates.Refused > 0 || len(before.Warnings) != 1 || !strings.Contains(before.Warnings[0], c.warning) {

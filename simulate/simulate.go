@@ -84,7 +84,7 @@ func (e *DivergedError) Error() string {
 
 // newDivergedError returns the error for a run that diverged after the given version.
 func (r *run[T]) newDivergedError(version uint64, client int, why string) error {
-	return &DivergedError{Version: version, Client: client, Why: why, suggestion: advice.SteadySimulation(r.config)}
+	return &DivergedError{Version: version, Client: client, Why: why, suggestion: advice.NameSimulatedStepSizes(r.config)}
 }
 
 // ErrNothingToResume is returned when Options.Resume finds no checkpoint.

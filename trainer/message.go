@@ -68,6 +68,7 @@ type response struct {
 	Probabilities []float64 `json:"probabilities"`
 
 	state []byte
+	wait  WaitMeter
 }
 
 // unmeasuredLoss is the sentinel for a round whose program did not measure the loss. JSON cannot

@@ -235,6 +235,7 @@ func (p *pool) deliverResponse(s *session, a *response) {
 	if slot.pendingOp == "work" {
 		p.updateMedianRoundTime(time.Since(slot.startedAt))
 	}
+	a.wait = s.timer.recordAnswer(slot)
 	slot.pendingOp = ""
 	if slot.abandoned {
 		p.releaseSlotLocked(s, slot)
@@ -271,11 +272,16 @@ func (p *pool) releaseSlotLocked(s *session, slot *slot) {
 // callWithRetry runs a request, and retries it if the process crashes or hangs.
 func (p *pool) callWithRetry(ctx context.Context, r request, state []byte, fill func([]byte), consume func([]byte, *response) error) error {
 	for failures := 0; ; {
+		askedAt := time.Now()
 		s, i, err := p.acquireSlot(ctx, &r)
 		if err != nil {
 			return err
 		}
-		err = s.call(ctx, i, r, state, fill, consume)
+		waitForSlot := time.Since(askedAt)
+		err = s.call(ctx, i, r, state, fill, func(slot []byte, a *response) error {
+			reportWait(ctx, waitForSlot, a.wait)
+			return consume(slot, a)
+		})
 		s.activeSlotUsers.Done()
 		exitErr, ok := err.(*Error) //nolint:errorlint // it is not wrapped
 		if !ok || !exitErr.retryable {

@@ -34,6 +34,8 @@ var processExitGracePeriod = 5 * time.Second
 
 // session is the protocol state of one trainer process.
 type session struct {
+	timer serviceTimer
+
 	*program
 	pool   *pool
 	number int // the process number, which is the client ID if clients are isolated

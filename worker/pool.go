@@ -13,6 +13,7 @@ import (
 	"weir/privacy"
 	"weir/problem"
 	"weir/protocol"
+	"weir/trainer"
 	"weir/vec"
 )
 
@@ -37,9 +38,24 @@ type roundJob[T vec.Float] struct {
 	voidReason       error     // why the round is void (client.IsVoid), or nil
 	startedAt        time.Time // when a core started the round
 	trainingTime     time.Duration
-	update           *client.Update // nil until the client's state is on disk
-	isUpdateUnsaved  bool           // that state lacks the update; see isRepeatable
+	wait             trainer.WaitMeter // the part of trainingTime before a trainer process was free
+	update           *client.Update    // nil until the client's state is on disk
+	isUpdateUnsaved  bool              // that state lacks the update; see isRepeatable
 	err              error
+}
+
+// minReportedWait exceeds the time in which an idle core takes a round.
+const minReportedWait = time.Millisecond
+
+// addWaits says in a round's report what the round has waited for.
+func (t *roundJob[T]) addWaits(r *protocol.Report) {
+	queued := time.Duration(r.Queued)
+	waited := queued + t.wait.Waited
+	if waited < minReportedWait || r.Computed > int64(t.trainingTime) { // the longer round of an emulated machine hides the wait
+		return
+	}
+	r.EvaluationWait = int64(min(waited, t.wait.MeasureEvaluations(t.startedAt.Add(-queued))))
+	r.ProcessWait = int64(waited) - r.EvaluationWait
 }
 
 // encodeInput is the client's state that the pool needs to encode a round's update.
@@ -95,6 +111,7 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 			t.predict(start)
 			x = start
 		}
+		t.ctx = trainer.WithWaitMeter(t.ctx, &t.wait)
 		t.report, t.err = p.runRound(t, operator, x, delta)
 		t.trainingTime = time.Since(t.startedAt)
 		if t.err == nil && p.group != nil {
@@ -193,6 +210,7 @@ func (p *trainingPool[T]) encodeUpdate(
 	}
 	u.Frames, u.Report.Report = frames, t.report
 	measures.AddTo(&u.Report)
+	t.addWaits(&u.Report)
 	return u, nil
 }
 

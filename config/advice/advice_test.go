@@ -8,12 +8,14 @@ import (
 	"weir/problem/program"
 )
 
-func TestAFlowerAppIsAdvisedToLowerItsOwnRate(t *testing.T) {
-	for module, isFlower := range map[string]bool{"weir.flower": true, "train": false} {
-		c := config.Default()
-		c.Problem.Config = program.Config{Command: []string{"python", "-m", module}}
-		if got := Steady(c); strings.Contains(got, "problem.args") != isFlower || isFlower && strings.Contains(got, "local.lr") {
-			t.Errorf("%s: the advice is %q", module, got)
-		}
+// A trainer need not read local.lr.
+func TestOnlyBuiltInModelsAreToldOfLocalLR(t *testing.T) {
+	c := config.Default()
+	if got := NameStepSizes(c); !strings.Contains(got, "local.lr") {
+		t.Errorf("a built-in model: %q", got)
+	}
+	c.Problem.Config = program.Config{Command: []string{"python", "train.py"}}
+	if got := NameStepSizes(c); got != "check the trainer's learning rate" {
+		t.Errorf("a trainer: %q", got)
 	}
 }

@@ -3,7 +3,7 @@
 title: CO2 on Fashion-MNIST, 100 rounds of 1 s, each with an upload of 0.8 s
 seeds: 3
 metric: test_accuracy
-columns: [late_mean, seconds]
+columns: [tail_mean, seconds]
 runs:
   - {name: waiting, config: ../fashion-co2.yaml, set: [aggregate.kind=fedavg, evaluate.every=4]}
   - {name: co2-constant, config: ../fashion-co2.yaml, set: [outer.penalty=constant, outer.clip=none, evaluate.every=4]}

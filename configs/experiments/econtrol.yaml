@@ -3,7 +3,7 @@
 title: EControl on a9a, ten label-sorted clients, top-1 of 123 coordinates, 2000 steps
 seeds: 1
 metric: grad_norm
-columns: [late_mean]
+columns: [tail_mean]
 runs:
   - {name: uncompressed, config: ../a9a.yaml, over: "local.batch=full,32"}
   - {name: uncompressed, config: ../a9a.yaml, set: [local.batch=32, local.lr=0.063576]}

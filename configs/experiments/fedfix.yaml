@@ -3,7 +3,7 @@
 title: FedFix on MNIST, twenty clients with rounds of 0.2 to 1 s, 50 s of virtual time
 seeds: 5
 metric: loss
-columns: [late_mean, final, versions]
+columns: [tail_mean, final, versions]
 runs:
   - {name: synchronous, config: ../fedfix.yaml, set: ["aggregate={kind: fedavg, weights: share}"]}
   - {name: asynchronous, config: ../fedfix.yaml, set: ["aggregate={kind: fedasync, alpha: 1, weights: unbiased}", local.lr=0.0003]}

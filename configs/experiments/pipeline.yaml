@@ -4,7 +4,7 @@ title: Five methods together, and each removed in turn, 20 s of virtual time
 seeds: 5
 target: 0.78
 metric: test_accuracy
-columns: [seconds_to_target, late_mean, bytes_up, bytes_down]
+columns: [seconds_to_target, tail_mean, bytes_up, bytes_down]
 runs:
   - name: all-five
     config: ../pipeline.yaml

@@ -25,7 +25,9 @@ func buildLivePage(n Node, r *http.Request) report.LivePage {
 		Source:   "reported by " + s.Node + ", refreshed every second", Over: s.Stopped != "",
 	}
 	for _, text := range s.SlowWorkers {
-		page.Alarms = append(page.Alarms, report.Alert{Title: "Slow machine:", Text: text + "."})
+		if !s.IsEmulated { // the config has asked for these speeds
+			page.Alarms = append(page.Alarms, report.Alert{Title: "Slow machine:", Text: text + "."})
+		}
 	}
 	for _, a := range s.Alarms {
 		page.Alarms = append(page.Alarms, report.Alert{Title: "Alarm:", Text: a.Text + "."})

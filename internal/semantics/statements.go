@@ -10,4 +10,6 @@ const (
 	DeclaredMethods Behaviour = Release060
 	// MarkedOfferedWeights marks a bias as that of weights which an aggregation function may ignore.
 	MarkedOfferedWeights Behaviour = Release060
+	// StepsForUnknownSamples recognises equal epochs in a trainer that reports steps, but no samples.
+	StepsForUnknownSamples Behaviour = Release060
 )

@@ -119,7 +119,13 @@ class Combiner:
     """
 
     def __init__(
-        self, rule: Rule, memory: int, layout: Layout, run: Run, rules: int = semantics.NEWEST, args: Mapping[str, Any] | None = None
+        self,
+        rule: Rule,
+        memory: int,
+        layout: Layout,
+        run: Run,
+        rules: int = semantics.NEWEST,
+        args: Mapping[str, Any] | None = None,
     ) -> None:
         """Maps the shared memory.
 

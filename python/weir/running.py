@@ -137,7 +137,9 @@ def simulate(
             worker = trainer() if isinstance(trainer, type) else trainer
             show = _progress_printer() if progress else None
             if digests:
-                Session(worker, wire, memory, show, raises=True, combine=combine, select=select).run()
+                Session(
+                    worker, wire, memory, show, raises=True, combine=combine, select=select
+                ).run()
             else:
                 host.wait()
         except KeyboardInterrupt:

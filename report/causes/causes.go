@@ -5,7 +5,6 @@
 package causes
 
 import (
-	"math"
 	"slices"
 	"sort"
 
@@ -25,10 +24,14 @@ const (
 	Upload // the update is in transit
 	Window // the update has arrived, but the next version is not due yet
 	Leader // the cluster has no leader; this can interrupt any phase except Compute
+	// These waits are taken out of the phases above.
+	Process    // of Compute: the client's core or trainer process runs another round
+	Evaluation // of Compute: that process evaluates
+	Function   // of Queue and Log: the user's aggregation or selection function runs
 	numPhases
 )
 
-var phaseNames = [numPhases]string{"queue", "log", "download", "compute", "upload", "window", "leader"}
+var phaseNames = [numPhases]string{"queue", "log", "download", "compute", "upload", "window", "leader", "process", "evaluation", "function"}
 
 func (p Phase) String() string { return phaseNames[p] }
 
@@ -42,6 +45,12 @@ func (t *PhaseTimes) Add(o PhaseTimes, weight float64) {
 	}
 }
 
+// move charges up to the given seconds of one phase to another.
+func (t *PhaseTimes) move(from, to Phase, seconds float64) {
+	seconds = min(seconds, t[from])
+	t[from], t[to] = t[from]-seconds, t[to]+seconds
+}
+
 // Sum returns the total duration of all phases.
 func (t *PhaseTimes) Sum() (sum float64) {
 	for _, v := range t {
@@ -51,7 +60,9 @@ func (t *PhaseTimes) Sum() (sum float64) {
 }
 
 // ClientTime returns the time spent waiting for a client. The other phases are the coordinator's.
-func (t *PhaseTimes) ClientTime() float64 { return t[Download] + t[Compute] + t[Upload] }
+func (t *PhaseTimes) ClientTime() float64 {
+	return t[Download] + t[Compute] + t[Upload] + t[Process] + t[Evaluation]
+}
 
 // MarshalJSON writes an object with a field for each phase.
 func (t PhaseTimes) MarshalJSON() ([]byte, error) {
@@ -71,24 +82,12 @@ type Analysis struct {
 	leaderlessIntervals [][2]float64 // start and end, in seconds, of each interval without a leader
 	nodes               []record.Node
 	nameWorker          func(number int) string
-	dataShares          []float64 // by client; nil if unknown
-}
-
-// FindDataShare returns the fraction of the data that a client holds, or 0 if it is unknown.
-func (r *Analysis) FindDataShare(client int) float64 {
-	if client < 0 || client >= len(r.dataShares) {
-		return 0
-	}
-	return r.dataShares[client]
 }
 
 // Analyse prepares a loaded run for analysis.
 func Analyse(l *record.Loaded) *Analysis {
 	r := &Analysis{committedVersions: l.Commits, updates: l.Updates, leaderlessIntervals: findLeaderlessIntervals(l.Updates)}
 	r.pipelined, r.nodes, r.nameWorker = l.TrainsDuringTransfers(), l.Summary.Nodes, l.Summary.WorkerName
-	if !math.IsNaN(l.Summary.Bias.TotalVariation) {
-		r.dataShares = l.Summary.Bias.Target
-	}
 	if n := len(r.committedVersions); n > 0 && len(r.updates) == record.KeptUpdates {
 		r.committedVersions = r.committedVersions[:n-1]
 	}
@@ -154,6 +153,10 @@ func (r *Analysis) phaseDurations(u *record.UpdateRow) (t PhaseTimes) {
 		t[p], now = at-now-lost, at
 		t[Leader] += lost
 	}
+	t.move(Compute, Evaluation, u.EvaluationSeconds)
+	t.move(Compute, Process, u.ProcessSeconds)
+	t.move(Queue, Function, u.FunctionSeconds)
+	t.move(Log, Function, u.FunctionSeconds-t[Function])
 	return t
 }
 

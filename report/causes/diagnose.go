@@ -119,7 +119,11 @@ func findSlowWorkers(workers []WorkerShare, resource Resource, isPipelined bool)
 	if !isPipelined {
 		peerRound = quantileOf(peer.rounds, func(u *record.UpdateRow) float64 { return u.Arrived - u.Assigned }, 0.5)
 	}
-	peerUpperQuartile, peerPerSample := quantileOf(peer.rounds, value, 0.75), peer.typicalOf(computeSecondsPerSample)
+	perSample := make([]float64, len(ranked))
+	for i, w := range ranked {
+		perSample[i] = w.typicalOf(computeSecondsPerSample)
+	}
+	peerUpperQuartile, peerPerSample := quantileOf(peer.rounds, value, 0.75), computeQuantile(perSample, 0.5)
 	for _, w := range slices.Backward(ranked) {
 		if !isMuchSlower(w.seconds, peer.seconds, peerRound, minRatio) || quantileOf(w.rounds, value, 0.25) <= peerUpperQuartile {
 			continue
@@ -148,9 +152,13 @@ func FindSlowWorkersSoFar(totals []record.Worker) (all []Finding) {
 	if len(workers) < 2 {
 		return nil
 	}
-	compute := func(w record.Worker) float64 { return w.ComputeSeconds / float64(w.Rounds) }
+	compute := func(w record.Worker) float64 { return (w.ComputeSeconds - w.WaitSeconds) / float64(w.Rounds) }
 	transfer := func(w record.Worker) float64 { return w.TransferSeconds / float64(w.Rounds) }
-	perSample := func(w record.Worker) float64 { return w.ComputeSeconds / float64(max(w.Rounds, w.Samples)) }
+	perSample := func(w record.Worker) float64 {
+		return (w.ComputeSeconds - w.WaitSeconds) / float64(max(w.Rounds, w.Samples))
+	}
+	slices.SortStableFunc(workers, func(a, b record.Worker) int { return cmp.Compare(perSample(a), perSample(b)) })
+	peerPerSample := perSample(workers[(len(workers)-1)/2])
 	for _, resource := range []Resource{WorkerCompute, WorkerLink} {
 		seconds, minRatio := compute, float64(minComputeRatio)
 		if resource == WorkerLink {
@@ -159,7 +167,7 @@ func FindSlowWorkersSoFar(totals []record.Worker) (all []Finding) {
 		slices.SortStableFunc(workers, func(a, b record.Worker) int { return cmp.Compare(seconds(a), seconds(b)) })
 		peer := workers[(len(workers)-1)/2]
 		for _, w := range slices.Backward(workers) {
-			hasMoreData := resource == WorkerCompute && perSample(w) < minRatio*perSample(peer)
+			hasMoreData := resource == WorkerCompute && perSample(w) < minRatio*peerPerSample
 			if isMuchSlower(seconds(w), seconds(peer), compute(peer)+transfer(peer), minRatio) && !hasMoreData {
 				all = append(all, Finding{Resource: resource, Machine: w.Name, Seconds: seconds(w), PeerSeconds: seconds(peer)})
 			}

@@ -17,6 +17,8 @@ type Shares struct {
 	Clients []ClientShare `json:"clients"`           // the 100 clients with the largest shares, largest first
 	Classes []ClassShare  `json:"classes,omitempty"` // grouped by measured speed; empty with fewer than four clients
 	Culprit Bottleneck    `json:"culprit"`
+	// Rounds divides the time of all committed rounds, on the critical path or not.
+	Rounds PhaseTimes `json:"-"`
 }
 
 // ClientShare is one client's share of the critical path.
@@ -72,10 +74,12 @@ func (r *Analysis) Shares() *Shares {
 	s.Classes = speedClassShares(sortedClients, s.Seconds)
 	s.Culprit = findBottleneck(s.Phases, sortedClients, s.Seconds)
 	for _, k := range sortedClients {
+		s.Rounds.Add(k.totalTimes, 1)
 		if t := k.criticalPathTimes.dividedBy(s.Seconds); t.ClientTime() > 0 {
 			s.Clients = append(s.Clients, ClientShare{k.id, t.ClientTime(), t})
 		}
 	}
+	s.Rounds = s.Rounds.dividedBy(cmp.Or(s.Rounds.ClientTime(), 1))
 	slices.SortStableFunc(s.Clients, func(a, b ClientShare) int { return cmp.Compare(b.Share, a.Share) })
 	s.Clients = s.Clients[:min(len(s.Clients), maxReportedClients)]
 	return s

@@ -22,8 +22,6 @@ type WorkerShare struct {
 	// transferring; 0 if unknown.
 	UpRate   float64 `json:"up_bits_per_second,omitzero"`
 	DownRate float64 `json:"down_bits_per_second,omitzero"`
-	// DataShare is the fraction of the data that the worker's clients hold; 0 if unknown.
-	DataShare float64 `json:"-"`
 
 	rounds []*record.UpdateRow // only during the diagnosis
 }
@@ -55,9 +53,6 @@ func (r *Analysis) groupByWorker() []WorkerShare {
 	for _, w := range slices.SortedFunc(maps.Values(byName), func(a, b *WorkerShare) int { return strings.Compare(a.Name, b.Name) }) {
 		w.Phases = w.Phases.dividedBy(cmp.Or(seconds, 1))
 		w.Clients, w.Rounds, w.Compute = len(groupByClient(w.rounds)), len(w.rounds), quantileOf(w.rounds, computeSeconds, 0.5)
-		for _, client := range slices.Sorted(maps.Keys(groupByClient(w.rounds))) {
-			w.DataShare += r.FindDataShare(client)
-		}
 		if !r.pipelined {
 			w.Transfer = new(quantileOf(w.rounds, transferSeconds, 0.5))
 			w.UpRate, w.DownRate = measureRate(listTransfers(w.rounds, Upload)), measureRate(listTransfers(w.rounds, Download))
@@ -75,7 +70,7 @@ func groupByClient(rounds []*record.UpdateRow) map[int][]*record.UpdateRow {
 	return all
 }
 
-func computeSeconds(u *record.UpdateRow) float64 { return u.Finished - u.Started }
+func computeSeconds(u *record.UpdateRow) float64 { return u.TrainingSeconds() }
 
 func computeSecondsPerSample(u *record.UpdateRow) float64 {
 	return computeSeconds(u) / float64(max(1, u.Samples))

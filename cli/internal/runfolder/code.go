@@ -48,7 +48,7 @@ func recordResumedCode(dir string, r record.Revision, notify func(string)) error
 		return err
 	}
 	if changes := after.DescribeChanges(); changes != nil && after.Newest().AfterVersion == r.AfterVersion {
-		notify(display.ReplaceUnprintable(changes[len(changes)-1]) + ": the run continues with the new code")
+		notify(display.ReplaceUnprintable(changes[len(changes)-1]) + ": the new code makes all later versions")
 	}
 	return after.Write(dir)
 }

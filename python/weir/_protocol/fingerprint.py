@@ -22,7 +22,9 @@ import numpy as np
 _MAX_DEPTH = 100
 _MAX_ITEMS = 100  # a longer collection is data, not a setting
 _SCALARS = (bool, int, float, complex, str, bytes, type(None), np.number)
-_LIBRARY_FOLDERS = tuple(f"{p}{os.sep}" for p in (Path(os.__file__).parent, Path(__file__).parents[1]))
+_LIBRARY_FOLDERS = tuple(
+    f"{p}{os.sep}" for p in (Path(os.__file__).parent, Path(__file__).parents[1])
+)
 
 
 def hash_roles(**served: Any) -> dict[str, str]:

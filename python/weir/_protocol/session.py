@@ -181,7 +181,12 @@ class Session:
             self._slots = [self._worker.model.slot(v) for v in self._vectors]
         if self._rule is not None:
             self._combiner = Combiner(
-                self._rule, self._connection.memory, self._layout, self._run, self._rules, self._rule_args
+                self._rule,
+                self._connection.memory,
+                self._layout,
+                self._run,
+                self._rules,
+                self._rule_args,
             )
 
     def _start(self, message: dict[str, Any], _: bytearray) -> None:
