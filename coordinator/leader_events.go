@@ -137,6 +137,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	if !l.runStartTime.IsZero() && !l.n.cfg.hasFixedDurations() { // otherwise timestamps do not follow the leader's clock
 		latency = max(0, int64(e.appliedAt.Sub(l.runStartTime))-e.Command.Time)
 	}
+	l.updateQueue.waits.recordDecision(d, e.appliedAt, latency)
 	for _, a := range d.Assign {
 		l.clientsToNotify[a.Client] = true
 		l.observer.observeHostLocked(a.Client)

@@ -43,6 +43,7 @@ type updateQueue[T vec.Float] struct {
 	assignmentLatencyNanos map[uint32]int64        // nanoseconds from proposing to applying each client's newest assignment
 	lastUpdateTimestamp    int64                   // timestamp of the newest update
 	preAggregator          preAggregator[T]
+	waits                  waitTracker
 }
 
 // updateLoop is what the update queue needs of the leader.
@@ -166,6 +167,7 @@ func (q *updateQueue[T]) timestampAndPropose(ctx context.Context, u *update) err
 func (q *updateQueue[T]) recordArrival(u *update, now int64) {
 	q.proposedRoundByClient[u.client] = u.seq
 	u.report.Logged = q.assignmentLatencyNanos[u.client]
+	u.report.Waits = q.waits.collectWaits(q.cfg.Run.Rules(), u.client, &u.report)
 	if u.rejectionReason == ledger.None && !q.cfg.hasFixedDurations() {
 		took := q.estimateTransferTime(u, now)
 		q.alarms.RecordRoundTimes(u.client, u.worker, u.seq, &u.report, took)

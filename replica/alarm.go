@@ -94,7 +94,7 @@ const (
 const oversizedUpdatesWarningFormat = "were refused as too large, and %d committed; if the updates are legitimate, raise aggregate.max_norm (0 disables the limit)"
 
 func lateUpdatesWarningFormat(c config.Config) string {
-	return "arrived too late, and %d committed; " + advice.HearLate(c) + advice.After(", or ", advice.Remember(c))
+	return "arrived too late, and %d committed; " + advice.NameLateLimit(c)
 }
 
 // underrepresentedWarning returns a warning that lists the underrepresented clients, or "" if there
@@ -198,7 +198,7 @@ func lossIncreaseWarning(s *record.Summary, c config.Config) string {
 		if !m.Larger && !m.Neutral && !problem.Proves(name) && m.Evaluations >= minEvaluationsForAccuracyCheck && m.Best > 0 &&
 			min(m.Final, m.Last10Mean) > max(lossIncreaseWarningRatio*m.Best, minLossForIncreaseWarning) {
 			return fmt.Sprintf("%s has risen to %.3g from its best of %.3g at version %d%s", name, m.Final, m.Best, m.AtBestVersion,
-				advice.After("; ", advice.Steady(c)))
+				advice.After("; ", advice.NameStepSizes(c)))
 		}
 	}
 	return ""
@@ -210,7 +210,7 @@ func largeDownloadsWarning(b record.ByteCounts, c config.Config) string {
 		return ""
 	}
 	return fmt.Sprintf("compress.down left downloads at %.0f%% of their size, since new clients and those that missed many versions "+
-		"get the whole model%s", 100*float64(b.Down)/float64(b.DownUncompressed), advice.After("; ", advice.RoundVersions(c)))
+		"get the whole model, as compress.down.format encodes it", 100*float64(b.Down)/float64(b.DownUncompressed))
 }
 
 // zeroUpdatesWarning returns a warning if no committed update has changed a trainable parameter.
@@ -237,10 +237,10 @@ func noProgressWarning(s *record.Summary, c config.Config) string {
 		case m.Evaluations < minEvaluationsForAccuracyCheck:
 		case m.AtBestVersion == 0:
 			return fmt.Sprintf("%s never improved on the initial model's %.3g: check the data%s", name, m.Best,
-				advice.After(", or ", advice.Steady(c)))
+				advice.After(", or ", advice.NameStepSizes(c)))
 		case m.Final < accuracyCollapseRatio*m.Best:
 			return fmt.Sprintf("%s has fallen to %.3g from its best of %.3g at version %d%s", name, m.Final, m.Best, m.AtBestVersion,
-				advice.After("; ", advice.Steady(c)))
+				advice.After("; ", advice.NameStepSizes(c)))
 		}
 	}
 	return ""

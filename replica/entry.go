@@ -172,9 +172,9 @@ func (a *Admission) appendHeader(dst []byte) []byte {
 	dst = a.Command.Append(append(dst, byte(AdmissionEntry)))
 	r := &a.Report
 	if len(r.Metrics) == 0 {
-		dst = binary.LittleEndian.AppendUint32(dst, a.Before)
+		dst = binary.LittleEndian.AppendUint32(dst, a.Before|flagWaits(r.Waits))
 	} else {
-		dst = binary.LittleEndian.AppendUint32(dst, a.Before|hasMetricsFlag)
+		dst = binary.LittleEndian.AppendUint32(dst, a.Before|flagWaits(r.Waits)|hasMetricsFlag)
 		dst = appendMetrics(append(dst, byte(len(r.Metrics))), r.Metrics)
 	}
 	for _, v := range [...]uint64{
@@ -183,7 +183,7 @@ func (a *Admission) appendHeader(dst []byte) []byte {
 	} {
 		dst = binary.LittleEndian.AppendUint64(dst, v)
 	}
-	return dst
+	return appendWaits(dst, r.Waits)
 }
 
 // DecodeAdmission decodes the body of an AdmissionEntry. The returned frame aliases b.
@@ -206,7 +206,7 @@ func DecodeAdmission(b []byte) (a Admission, err error) {
 		Waited: int64(r.Uint64()), Computed: int64(r.Uint64()), Blocked: int64(r.Uint64()), Downloaded: int(r.Uint64()),
 		Returned: int(r.Uint64()), Logged: int64(r.Uint64()),
 	}
-	if r.Failed || metrics.CheckReported() != nil {
+	if a.readWaits(&r); r.Failed || metrics.CheckReported() != nil {
 		return a, ErrEntry
 	}
 	a.Frame = r.Rest

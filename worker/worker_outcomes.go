@@ -119,7 +119,7 @@ func (w *worker[T]) logOutcome(c *hostedClient[T], s *client.Settled) {
 
 // nonFiniteError returns the error for a round whose loss or update is NaN or infinite.
 func (w *worker[T]) nonFiniteError() error {
-	return errors.New("its loss or its update was not a number: check its data" + advice.After(", or ", advice.Steady(w.Run)))
+	return errors.New("its loss or its update was not a number: check its data" + advice.After(", or ", advice.NameStepSizes(w.Run)))
 }
 
 // excludeClient excludes a client after too many failed rounds; the others continue. The leader

@@ -1,6 +1,6 @@
 // Package alarms detects anomalies in a run: a client, link or disk that has slowed down, a round
 // that hangs, a client that is never selected, or an accuracy that drops. The node reports its
-// observations to a Board, which raises and clears alarms. Each alarm's text suggests a next step.
+// observations to a Board, which raises and clears alarms. Each alarm's text names its cause.
 package alarms
 
 import (
@@ -12,21 +12,19 @@ import (
 	"sync"
 	"time"
 
+	"go.uber.org/zap"
+
 	"weir/config"
-	"weir/config/advice"
 	"weir/coordinator/web"
 	"weir/record"
-
-	"go.uber.org/zap"
 )
 
 // Board holds a node's alarms and the statistics behind them: about its own disk and certificate,
 // and about clients while it is the leader. Alarms are not replicated, so a new leader starts with
 // none.
 type Board struct {
-	cfg    *config.Config
-	log    *zap.Logger
-	advice adviceTexts
+	cfg *config.Config
+	log *zap.Logger
 
 	mu                sync.Mutex          // guards the fields below
 	active            map[alarmKey]string // text of each active alarm
@@ -34,7 +32,6 @@ type Board struct {
 	diskLatency       slowdownDetector
 	staleness         slowdownDetector
 	clients           map[uint32]*clientStats
-	localSteps        int    // local steps in the most recently reported round
 	assignmentCount   uint64 // total assignments to all clients
 	lastCheckedClient uint32 // the client most recently checked for starvation
 
@@ -52,26 +49,7 @@ type alarmKey struct {
 
 // New returns a Board without alarms.
 func New(c *config.Config, log *zap.Logger) *Board {
-	a := &Board{cfg: c, log: log, active: map[alarmKey]string{}, clients: map[uint32]*clientStats{}, blockingClients: map[uint32]string{}}
-	memoise := func(separator string, advise func(config.Config) string) func() string {
-		return sync.OnceValue(func() string { return advice.After(separator, advise(*c)) })
-	}
-	a.advice = adviceTexts{
-		reduceWaiting:      memoise("; ", func(c config.Config) string { return advice.WaitLess(c, a.localSteps, 0) }),
-		relieveSlowClients: memoise(", or ", func(c config.Config) string { return advice.SpareSlow(c, a.localSteps, 0) }),
-		reduceTraffic:      memoise("; ", advice.SendLess),
-		acceptLateUpdates:  memoise(": ", advice.HearLate),
-		selectAllClients:   memoise(": ", advice.SelectAll),
-		reduceStaleness:    memoise(": ", advice.Fresher),
-		stabiliseTraining:  memoise("; ", advice.Steady),
-	}
-	return a
-}
-
-// adviceTexts provides the advice appended to alarm texts. Each text takes milliseconds to compute,
-// so it is memoised. Callers must hold Board.mu.
-type adviceTexts struct {
-	reduceWaiting, relieveSlowClients, reduceTraffic, acceptLateUpdates, selectAllClients, reduceStaleness, stabiliseTraining func() string
+	return &Board{cfg: c, log: log, active: map[alarmKey]string{}, clients: map[uint32]*clientStats{}, blockingClients: map[uint32]string{}}
 }
 
 // ResetLeaderState clears the alarms and statistics that only a leader maintains.

@@ -1,6 +1,7 @@
 package alarms
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,15 +9,15 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
+
 	"weir/config"
 	"weir/coordinator/web"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
-
-	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
-	"go.uber.org/zap/zaptest/observer"
 )
 
 func load(t testing.TB, text string) config.Config {
@@ -68,11 +69,9 @@ func TestAlarmsNameTheStarved(t *testing.T) {
 	for _, e := range said.All() {
 		got = append(got, e.Message)
 	}
-	idle := "client 2 is available but was not selected while the others were selected 20 times each: selection.kind=random selects clients uniformly"
-	late := "client 1's updates have arrived too late to count since round 0: a larger staleness.max counts them, " +
-		"at the price of staler updates, or local.steps_by_speed=2 gives slow clients fewer steps, at the price of accuracy on non-IID data"
-	stale := "mean staleness has risen to 8 versions since version 40 (was 2): clients.concurrency=5 reduces staleness, " +
-		"at the price of fewer updates a second"
+	idle := "client 2 is available but was not selected while the others were selected 20 times each"
+	late := "client 1's updates have arrived too late to count since round 0: they exceed staleness.max"
+	stale := "mean staleness has risen to 8 versions since version 40 (was 2)"
 	if want := []string{idle, "resolved: " + idle, late, "resolved: " + late, stale, "resolved: " + stale}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -88,7 +87,7 @@ func TestAlarmsOfRoundsWithoutSteps(t *testing.T) {
 	for seq := range uint64(10) {
 		a.RecordVerdict(0, seq, ledger.TooOld)
 	}
-	if all := a.List(); len(all) != 1 || !strings.HasSuffix(all[0].Text, "a larger staleness.max counts them, at the price of staler updates") {
+	if all := a.List(); len(all) != 1 || !strings.HasSuffix(all[0].Text, "they exceed staleness.max") {
 		t.Errorf("%+v", all)
 	}
 }
@@ -164,5 +163,23 @@ func BenchmarkAlarms(b *testing.B) {
 		r.Computed = int64(1e9 + i%7*1e8)
 		a.RecordRoundTimes(uint32(i%1000), "worker", uint64(i), &r, time.Second)
 		a.RecordVerdict(uint32(i%1000), uint64(i), ledger.None)
+	}
+}
+
+func TestNoMachineIsBlamedWhenAllSlowDown(t *testing.T) {
+	for slowed, blames := range map[uint32]bool{1: true, 4: false} {
+		a := New(new(config.Default()), zap.NewNop())
+		for round := range uint64(50) {
+			for id := range uint32(4) {
+				r := &protocol.Report{Computed: int64(time.Second)}
+				if round > 40 && id < slowed {
+					r.Computed *= 5
+				}
+				a.RecordRoundTimes(id, fmt.Sprint("worker-", id), round, r, 0)
+			}
+		}
+		if all := a.List(); len(all) == 0 || strings.Contains(all[0].Text, "check the machine") != blames {
+			t.Errorf("%d slow clients: %v", slowed, all)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"weir/client"
+	"weir/config/advice"
 	"weir/coordinator/web"
 	"weir/ledger"
 	"weir/protocol"
@@ -50,16 +51,36 @@ func (a *Board) RecordRoundTimes(client uint32, worker string, seq uint64, r *pr
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	w, steps := a.clientStatsLocked(client), float64(max(1, r.Steps)) // normalise per step, since rounds may differ in length
-	a.localSteps, w.worker = int(steps), worker
-	work := max(time.Duration(r.Computed), minMeasuredDuration).Seconds() / steps
+	w.worker = worker
+	work := max(time.Duration(min(r.Computed, r.Queued+r.Computed-r.ProcessWait-r.EvaluationWait)), minMeasuredDuration).Seconds() / steps
 	if w.computeTime.addSample(seq, work) {
-		a.setAlarmLocked(alarmKey{web.SlowClient, client}, w.computeTime.isSlow, "client %d takes %s: check the machine of %s%s", client,
-			describeSlowdown(&w.computeTime, steps), worker, a.advice.reduceWaiting())
+		a.setAlarmLocked(alarmKey{web.SlowClient, client}, w.computeTime.isSlow, "client %d takes %s: %s", client,
+			describeSlowdown(&w.computeTime, steps), a.locateSlowdownLocked(worker))
 	}
 	if w.transferTime.addSample(seq, max(transfers, minMeasuredDuration).Seconds()) {
-		a.setAlarmLocked(alarmKey{web.SlowLink, client}, w.transferTime.isSlow, "client %d's transfers take %s: check the network link and the machine of %s%s",
-			client, describeSlowdown(&w.transferTime, 1), worker, a.advice.reduceTraffic())
+		a.setAlarmLocked(alarmKey{web.SlowLink, client}, w.transferTime.isSlow, "client %d's transfers take %s: check the network link and the machine of %s",
+			client, describeSlowdown(&w.transferTime, 1), worker)
 	}
+}
+
+// maxComparedClients bounds the work of locateSlowdownLocked.
+const maxComparedClients = 1000
+
+// locateSlowdownLocked blames a worker, unless most clients of the other workers have slowed down too.
+// Their own alarms may still be some rounds away.
+func (a *Board) locateSlowdownLocked(worker string) string {
+	slowed, others := 0, 0
+	for id := range uint32(maxComparedClients) {
+		if c := a.clients[id]; c != nil && c.worker != worker && c.computeTime.baselineCount >= baselineSamples {
+			if others++; c.computeTime.slowSampleScore > 1 {
+				slowed++
+			}
+		}
+	}
+	if 2*slowed > others {
+		return "most clients of the other workers have slowed down too"
+	}
+	return "check the machine of " + worker
 }
 
 // RecordVerdict records whether a client's update arrived too late to count, and raises or clears the
@@ -77,8 +98,8 @@ func (a *Board) RecordVerdict(client uint32, seq uint64, why ledger.Reason) {
 	if w.lateUpdateScore == was || w.lateUpdateScore > 0 && w.lateUpdateScore < slowdownAlarmThreshold {
 		return
 	}
-	a.setAlarmLocked(alarmKey{web.LateClient, client}, w.lateUpdateScore > 0, "client %d's updates have arrived too late to count since round %d%s%s",
-		client, seq-slowdownAlarmThreshold+1, a.advice.acceptLateUpdates(), a.advice.relieveSlowClients())
+	a.setAlarmLocked(alarmKey{web.LateClient, client}, w.lateUpdateScore > 0, "client %d's updates have arrived too late to count since round %d: %s",
+		client, seq-slowdownAlarmThreshold+1, advice.NameLateLimit(*a.cfg))
 }
 
 // RecordRoundResult raises the failing-client alarm if why, the reason for a failed round, is not empty. The
@@ -107,8 +128,8 @@ func (a *Board) RecordSelection(client uint32, l *ledger.Ledger) {
 	}
 	if missed := (a.assignmentCount - w.assignmentCountWhenSelected) / uint64(l.Clients()); missed >= maxMissedSelections {
 		a.setAlarmLocked(alarmKey{web.IdleClient, a.lastCheckedClient}, true,
-			"client %d is available but was not selected while the others were selected %d times each%s",
-			a.lastCheckedClient, missed, a.advice.selectAllClients())
+			"client %d is available but was not selected while the others were selected %d times each",
+			a.lastCheckedClient, missed)
 	}
 }
 

@@ -17,9 +17,8 @@ func (a *Board) RecordStaleness(version uint64, staleness float64) {
 		return
 	}
 	a.setAlarmLocked(alarmKey{kind: web.StaleUpdates}, a.staleness.isSlow,
-		"mean staleness has risen to %s versions since version %d (was %s)%s",
-		chart.Number(float64(a.staleness.slowSampleMean)-1), a.staleness.slowSinceRound, chart.Number(a.staleness.baselineMedian()-1),
-		a.advice.reduceStaleness())
+		"mean staleness has risen to %s versions since version %d (was %s)",
+		chart.Number(float64(a.staleness.slowSampleMean)-1), a.staleness.slowSinceRound, chart.Number(a.staleness.baselineMedian()-1))
 }
 
 // The accuracy alarm is raised when this many consecutive evaluations fall below this fraction of
@@ -40,6 +39,6 @@ func (a *Board) RecordAccuracy(metric string, version uint64, value, best float6
 		return
 	}
 	a.setAlarmLocked(alarmKey{kind: web.AccuracyDrop}, a.lowAccuracyStreak > 0,
-		"%s fell to %s by version %d, from a best of %s: checkpoint.best=%s keeps the best model%s",
-		strings.ReplaceAll(metric, "_", " "), chart.Number(value), version, chart.Number(best), metric, a.advice.stabiliseTraining())
+		"%s fell to %s by version %d, from a best of %s: checkpoint.best=%s keeps the best model",
+		strings.ReplaceAll(metric, "_", " "), chart.Number(value), version, chart.Number(best), metric)
 }
