@@ -110,7 +110,7 @@ func followNext(t *testing.T, printed string) {
 func TestAllAdviceIsTested(t *testing.T) {
 	tested := "aggregate.quorum" + // TestQuorumHasItsGainAndPrice in package report
 		" checkpoint.best evaluate.every stop.target stop.versions clients.speed" + // these change what is kept or measured
-		" aggregate.max_norm aggregate.step aggregate.weights aggregate.kind partition.kind" // these messages say what the value means
+		" aggregate.max_norm aggregate.step aggregate.weights aggregate.kind problem.partition" // these messages say what the value means
 	advised := regexp.MustCompile(`(?m)^[^/]*?"[^"]*?(?:(?:raise|lower|smaller|larger|longer|try|set) ([a-z]+\.[a-z_]+)|\b([a-z]+\.[a-z_]+)=)`)
 	for pattern := range strings.FieldsSeq("config/advice/* config/warnings replica/* report/* simulate/* worker/* coordinator/alarms/*") {
 		files, err := filepath.Glob("../" + pattern + ".go")

@@ -20,6 +20,7 @@ import (
 	"weir/cli/internal/runfolder"
 	"weir/config"
 	"weir/internal/words"
+	"weir/problem"
 	"weir/problem/waterfill"
 	"weir/record"
 	"weir/report"
@@ -179,9 +180,15 @@ func formatPredictCommand(j *runfolder.Run, l *record.Loaded) string {
 	if l.TrainsDuringTransfers() || j.Config.Staleness.Cutoff > 0 || len(l.Summary.Headlines()) == 0 || len(l.Summary.Sites) > 0 {
 		return ""
 	}
+	metric, flags := l.Summary.Headlines()[0], j.DataFlag
+	if needed := problem.TargetMean(metric); l.Summary.Versions < uint64(needed) {
+		return ""
+	} else if l.Summary.Metrics[metric].Evaluations <= needed {
+		flags += " --set evaluate.every=1"
+	}
 	machines := display.ShellQuote(filepath.Join(j.Dir, "measured.yaml"))
 	return fmt.Sprintf("weir calibrate %s -o %s && weir predict %[2]s %s --what-if%s",
-		display.ShellQuote(j.Dir), machines, display.ShellQuote(filepath.Join(j.Dir, record.ConfigFile)), j.DataFlag)
+		display.ShellQuote(j.Dir), machines, display.ShellQuote(filepath.Join(j.Dir, record.ConfigFile)), flags)
 }
 
 // formatWindow keeps the milliseconds of a window, which the user may have written.

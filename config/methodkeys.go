@@ -43,7 +43,7 @@ func (c Config) listMethods() []Method {
 }
 
 // needsMention reports whether a key has another value than it would have by default, and the title
-// of its section would be the same with that default.
+// of its section would be the same with another value.
 func (c Config) needsMention(key string, v reflect.Value, titles []Method) bool {
 	others := settings{}
 	if c.origin != nil {
@@ -60,6 +60,9 @@ func (c Config) needsMention(key string, v reflect.Value, titles []Method) bool 
 	}
 	if kind.Text(usual) == kind.Text(v) {
 		return key == maxNormKey && c.BoundsSimulation() != without.BoundsSimulation()
+	}
+	if v.CanFloat() && !v.IsZero() { // a title may only show that the number is set
+		usual = reflect.ValueOf(v.Float() / 2).Convert(v.Type())
 	}
 	kind.Walk(reflect.ValueOf(&c).Elem(), "", func(name string, _ *kind.Key, own reflect.Value) {
 		if name == key && (usual.Kind() != reflect.Interface || !usual.IsNil()) {

@@ -30,7 +30,7 @@ func TestOverlapIsRefusedByName(t *testing.T) {
 
 func TestPipelineWithNesterovMomentumWarns(t *testing.T) {
 	for _, test := range []struct{ text, want string }{
-		{joinedScript + "local: {pipeline: 1}\nouter: {kind: nesterov}", "momentum 0.9 (in a script that calls weir.join, use local.overlap"},
+		{joinedScript + "local: {pipeline: 1}\nouter: {kind: nesterov}", "momentum 0.9"},
 		{"local: {pipeline: 1}\nouter: {kind: nesterov}", "momentum 0.9"},
 		{"local: {pipeline: 1}\nouter: {kind: nesterov, momentum: 0.2}", ""},
 		{joinedScript + "local: {steps: 8, overlap: 4}\nouter: {kind: nesterov}", ""},

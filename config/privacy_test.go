@@ -173,7 +173,7 @@ func TestEveryFieldOfADescriptionIsClassified(t *testing.T) {
 		Schema: &problem.Schema{}, Measures: []problem.Measure{{}}, Optimum: []float64{1}, Preprocessing: &problem.Preprocessing{},
 		HFConfig: `{"id2label": {}}`, Order: []string{""}, OpenMetrics: true, FrozenDigest: "digest", WantsFinalModel: true,
 		Content: "digest", Rounds: 1, StartDigest: "digest", StartLoaded: []string{""}, StartMissing: []string{""}, Warnings: []string{""},
-		Choices: []kind.ResolvedSetting{{}}, Partition: "natural", ClientNames: []string{"Oslo"},
+		Choices: []kind.ResolvedSetting{{}}, Partition: "natural", ClientNames: []string{"Oslo"}, CodeDigest: "digest",
 	}
 	model := []string{"Dim", "Tensors", "Saved", "Order", "Rounds", "StartDigest", "StartLoaded", "StartMissing"}
 	for _, c := range []struct {

@@ -35,7 +35,8 @@ func TestWaitsAreLoggedOnlyUnderTheirRules(t *testing.T) {
 
 // The time that slow disks add to a version is charged to the log.
 func TestDelayOfDisksIsChargedToTheLog(t *testing.T) {
-	cfg := lossyConfig(t, "stop.versions=10", "aggregate={kind: fedavg}", "clients.dropout=0", "clients.link={up: 0, latency: 1ms}")
+	cfg := lossyConfig(t, "stop.versions=10", "aggregate={kind: fedavg}", "clients.dropout=0", "clients.link={up: 0, latency: 1ms}",
+		"clients.speed={kind: fixed, median: 1s}")
 	var times [2]causes.PhaseTimes
 	for i, delay := range []time.Duration{0, 100 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {

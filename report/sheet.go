@@ -8,13 +8,16 @@ import (
 	"weir/internal/json"
 )
 
+// clusterPhaseColumns follow the other columns, and only if a run has them: scripts read columns by position.
+var clusterPhaseColumns = []string{"waits.phases.process", "waits.phases.evaluation", "waits.phases.function"}
+
 // SpreadsheetRows returns the compared runs as a table for spreadsheets: a header row, then a row
 // for each run. The columns are the flattened fields of the JSON output, such as metrics.loss.best;
 // lists are omitted, and so are a built-in classifier's further metrics, except for the one compared.
 // The last columns are the given keys of ComparedRun.Varied.
 func (c Comparison) SpreadsheetRows(variedKeys ...string) ([][]string, error) {
 	const variedPrefix = "varied."
-	var names []string
+	var names, laterNames []string
 	cells := make([]map[string]string, len(c.Runs))
 	for i, r := range c.Runs {
 		cells[i] = map[string]string{}
@@ -23,7 +26,12 @@ func (c Comparison) SpreadsheetRows(variedKeys ...string) ([][]string, error) {
 			if slices.Contains(r.classMetrics, metric) && metric != c.Metric && (c.Target == nil || metric != c.Target.Metric) {
 				return
 			}
-			if !slices.Contains(names, name) && !strings.HasPrefix(name, variedPrefix) {
+			switch {
+			case slices.Contains(clusterPhaseColumns, name):
+				if cell != "0" && !slices.Contains(laterNames, name) {
+					laterNames = append(laterNames, name)
+				}
+			case !slices.Contains(names, name) && !strings.HasPrefix(name, variedPrefix) && name != codeKey:
 				names = append(names, name)
 			}
 			cells[i][name] = EscapeFormula(cell)
@@ -32,6 +40,7 @@ func (c Comparison) SpreadsheetRows(variedKeys ...string) ([][]string, error) {
 			return nil, err
 		}
 	}
+	names = append(names, laterNames...)
 	for _, key := range variedKeys {
 		names = append(names, variedPrefix+key)
 	}

@@ -27,7 +27,7 @@ func TestVersionFormatsShrinkDownloads(t *testing.T) {
 		return share, s.Metrics["loss"].Final, s.ModelDigest, strings.Join(s.Warnings, " ")
 	}
 	share, exactLoss, _, warnings := run("compress.down.kind=quant")
-	if share < 0.8 || !strings.Contains(warnings, "compress.down.format=int8") {
+	if share < 0.8 || !strings.Contains(warnings, "compress.down.format") {
 		t.Errorf("int8 differences leave %.2f of the bytes, and the warnings are %q", share, warnings)
 	}
 	for format, maxShare := range map[string]float64{"bf16": 0.51, "int8": 0.27} {

@@ -83,6 +83,11 @@ func runProblem[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 			return Result{}, err
 		}
 	}
+	if opt.Resume && opt.Resumed != nil {
+		if err := opt.Resumed(r.replica.Ledger.Version()); err != nil {
+			return Result{}, err
+		}
+	}
 	if fromScratch {
 		err = r.startRun()
 	}

@@ -21,9 +21,11 @@ type Options struct {
 	Rows    replica.Rows // where versions and updates are recorded; nil records nothing
 	// Keep receives the models that the config's checkpoint section asks to save. It must not
 	// retain their vectors. It may be nil.
-	Keep     func(record.Model, record.Kept) error
-	Opened   func(*problem.Description) // called before the first version; may be nil
-	Progress func(Progress)             // called on the event loop after every version, so it must be quick; may be nil
+	Keep   func(record.Model, record.Kept) error
+	Opened func(*problem.Description) // called before the first version; may be nil
+	// Resumed is called with the version from which a resumed run continues; it may be nil.
+	Resumed  func(version uint64) error
+	Progress func(Progress) // called on the event loop after every version, so it must be quick; may be nil
 	// Log is called before each command is applied, with the update's frames for an Admit command.
 	// That is enough to replay the run. Log may be nil, and must not retain the frames.
 	Log func(c ledger.Command, update []byte) error

@@ -40,7 +40,8 @@ func TestAShortWindowIsNamedEarly(t *testing.T) {
 		if err != nil && !shouldWarn {
 			t.Fatal(set, err)
 		}
-		isNamed := len(early) == 1 && strings.HasPrefix(early[0], "aggregate.window 100ms") && slices.Contains(r.Summary.Warnings, early[0])
+		isNamed := len(early) == 1 && strings.HasPrefix(early[0], "warning: aggregate.window 100ms") &&
+			slices.Contains(r.Summary.Warnings, strings.TrimPrefix(early[0], "warning: "))
 		if isNamed != shouldWarn {
 			t.Errorf("%s: the run warns of %q, and in the end of %q", set, early, r.Summary.Warnings)
 		}

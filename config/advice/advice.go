@@ -63,6 +63,6 @@ func NameSimulatedStepSizes(c config.Config) string {
 	if c.BoundsSimulation() {
 		return NameStepSizes(c)
 	}
-	return strings.TrimPrefix(NameStepSizes(c)+"; unlike a cluster, a simulation refuses large updates only with aggregate.max_norm="+
+	return strings.TrimPrefix(NameStepSizes(c)+"; to refuse a faulty client's large updates, as a cluster would: aggregate.max_norm="+
 		kind.Text(reflect.ValueOf(c.Aggregate.MaxNorm)), "; ")
 }

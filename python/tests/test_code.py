@@ -63,6 +63,18 @@ def test_a_digest_follows_meaning_and_not_layout() -> None:
     assert a != b
 
 
+def test_a_trainer_has_the_values_that_it_copies() -> None:
+    def make_trainer(mu: float) -> type[weir.Trainer]:
+        class Model(weir.Trainer):
+            def setup(self, run: weir.Run) -> None:
+                self.mu = mu
+
+        return Model
+
+    a, same, b = (hash_roles(trainer=make_trainer(mu)) for mu in (0.1, 0.1, 0.2))
+    assert a == same != b
+
+
 def test_functions_of_one_name_are_not_pooled() -> None:
     cells = [CELL, CELL.replace("mean", "sum"), CELL.replace("0.5", "0.6")]
     for i, rule in enumerate(map(define, cells)):
@@ -147,7 +159,7 @@ def test_a_corrected_function_continues_its_run() -> None:
     cell = "def rule(clients, count, state): return clients.idle * (1.0 if {} else typo)"
     with pytest.raises(NameError):
         weir.simulate(
-            config="run.yaml", select=define(cell.format("clients.version < 2")), out="run"
+            config="run.yaml", select=define(cell.format("clients.rounds.sum() < 3")), out="run"
         )
     assert weir.simulate(resume="run", select=define(cell.format("count"))).summary["versions"] == 4
     assert "select changed after version 2" in call_weir("report", "run").stdout

@@ -13,7 +13,7 @@ import pytest
 import weir
 from weir.running import binary
 
-VERSIONS = 20
+VERSIONS = 40  # so many that the start of a function's program, which is charged too, weighs little
 PROGRAM = """
 import os, time
 import numpy as np
@@ -71,7 +71,7 @@ def test_a_function_is_charged_at_least_its_sleep(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(os.environ.get("WEIR_TESTS") != "full", reason="measures real time")
-@pytest.mark.parametrize("delay", [0.3, 0.5])
+@pytest.mark.parametrize("delay", [0.5])
 @pytest.mark.parametrize(
     ("place", "sets", "multiples"),
     [

@@ -61,23 +61,10 @@ func RecordClusterCode(ctx context.Context, dir string, cfg config.Config, isRes
 	}
 	if l, err := record.Open(dir); err == nil { // a run that was stopped very early has no rows
 		r.AfterVersion = l.Summary.Versions
+		// A version's row may still wait for its evaluation, but those of its updates do not.
+		if err := record.EachUpdate(l, func(u record.UpdateRow) { r.AfterVersion = max(r.AfterVersion, u.Version) }); err != nil {
+			return err
+		}
 	}
 	return recordResumedCode(dir, r, notify)
-}
-
-// resumedRows is the record of a resumed simulation. Only the simulator knows the version of its
-// checkpoint, to which it rewinds the record.
-type resumedRows struct {
-	*record.Run
-	code   record.Revision
-	notify func(string)
-}
-
-// Rewind also records the code that makes the following versions.
-func (r resumedRows) Rewind(versions, updates int) error {
-	if err := r.Run.Rewind(versions, updates); err != nil {
-		return err
-	}
-	r.code.AfterVersion = uint64(max(0, versions-1)) // version 0 has a row too
-	return recordResumedCode(r.Dir, r.code, r.notify)
 }

@@ -41,7 +41,10 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	opt.Checkpoint, opt.Resume = j.checkpointPath(), j.resumed
 	notify := func(line string) { opt.Warn(errors.New(line)) }
 	if code := measureCode(ctx, j.Config, j.CallerCode); j.resumed {
-		opt.Rows = resumedRows{j.Record, code, notify}
+		opt.Resumed = func(version uint64) error {
+			code.AfterVersion = version
+			return recordResumedCode(j.Dir, code, notify)
+		}
 	} else if err := recordFirstCode(j.Dir, code); err != nil {
 		return nil, simulate.Result{}, j.discardUnstartedRun(err)
 	}

@@ -2,6 +2,7 @@ package cells
 
 import (
 	"bytes"
+	"errors"
 	"reflect"
 	"slices"
 	"testing"
@@ -14,9 +15,14 @@ import (
 func TestEveryKeyOfTheAlgorithmChangesTheDescription_Long(t *testing.T) {
 	suite.Long(t)
 	g, _ := NewGenerator("clients.count=8")
+	for _, d := range describeAlgorithmKeys() { // the generator leaves out the numbers that are on by default
+		if listChoices(&d) == nil && !d.IsSection() && d.Name != "staleness.factors" && suite.IsFull() {
+			_ = slices.ContainsFunc([]string{"0.35", "3", "3s"}, func(value string) bool { return g.addLevel(&d, value) })
+		}
+	}
 	cells, keys := 0, map[string]bool{}
 	for _, l := range g.levels {
-		for _, around := range prerequisites[:min(len(prerequisites), suite.Repeats(1, len(prerequisites)))] {
+		for _, around := range prerequisites[:min(len(prerequisites), suite.Repeats(1, 4))] {
 			cell := g.needs[l].with(around)
 			own, err := config.New(slices.Concat(g.base, cell.Sets())...)
 			if cell == nil || err != nil || l.key == "compress.budget" { // that only moves vectors to the disk
@@ -30,7 +36,7 @@ func TestEveryKeyOfTheAlgorithmChangesTheDescription_Long(t *testing.T) {
 					delete(cell, l.key)
 				}
 				changed, err := config.New(slices.Concat(g.base, cell.Sets())...)
-				if err != nil || bytes.Equal(own.YAML(), changed.YAML()) {
+				if err != nil || bytes.Equal(own.YAML(), changed.YAML()) || len(config.CompareSettings([]config.Config{own, changed})) == 0 {
 					continue
 				}
 				cells, keys[l.key] = cells+1, true
@@ -40,7 +46,30 @@ func TestEveryKeyOfTheAlgorithmChangesTheDescription_Long(t *testing.T) {
 			}
 		}
 	}
-	if t.Logf("%d cells of %d keys", cells, len(keys)); len(keys) < 50 {
-		t.Error("too few keys were varied")
+	t.Logf("%d cells of %d keys", cells, len(keys))
+	for _, l := range g.levels {
+		if !keys[l.key] && l.key != "compress.budget" && l.key != "local.optimizer" { // the optimiser has one value
+			t.Errorf("%s was not varied", l.key)
+		}
+	}
+}
+
+// The generator has no cells for these keys.
+func TestKeysOfProgramsAndPrivacyChangeTheDescription(t *testing.T) {
+	for base, sets := range map[string][]string{
+		"aggregate={kind: program, command: [a]}": {"aggregate.name=x", "aggregate.args.mu=0", "aggregate.command=[b]"},
+		"selection={kind: program, command: [a]}": {"selection.name=x", "selection.args.d=2", "selection.command=[b]"},
+		"staleness={kind: table, factors: [1]}":   {"staleness.factors=[1, 0.5]"},
+		"aggregate.step=0.5":                      {"aggregate.step=0.3"},
+		"privacy.kind=client":                     {"privacy.epsilon=3", "privacy.delta=1e-6", "privacy.clip=2"},
+		"problem.kind=learn":                      {"problem.l2=0.1", "problem.class_weights=balanced", "local.lr=0.3", "local.prox=1", "aggregate.max_norm=12x"},
+	} {
+		for _, set := range sets {
+			own, err := config.New(base)
+			changed, errChanged := config.New(base, set)
+			if err := errors.Join(err, errChanged); err != nil || reflect.DeepEqual(own.DescribeRun(), changed.DescribeRun()) {
+				t.Errorf("%s does not change the description: %v", set, err)
+			}
+		}
 	}
 }

@@ -103,7 +103,7 @@ class _Walk:
                 yield from ((name, base) for base in subject.__bases__)
                 for key, member in list(vars(subject).items()):
                     if not key.startswith("__") or isinstance(member, FunctionType):
-                        yield key, member
+                        yield f".{key}", member
         elif isinstance(subject, tuple | list | dict):
             for item in subject.values() if isinstance(subject, dict) else subject:
                 if len(subject) > _MAX_ITEMS:
@@ -137,7 +137,8 @@ class _Walk:
                     yield key, cell.cell_contents
         else:
             self.code.append(function.__qualname__)
-        yield from list(vars(function).items())  # such as with_statistics and __wrapped__
+        for key, value in list(vars(function).items()):  # such as with_statistics and __wrapped__
+            yield f".{key}", value
 
     def _add_bytecode(self, function: FunctionType) -> list[tuple[str, Any]]:
         """Adds a function's instructions, and returns the global variables that it reads."""
@@ -149,7 +150,7 @@ class _Walk:
                     argument = sorted(map(repr, argument))
                 self.code.append((operation, None if isinstance(argument, CodeType) else argument))
                 if operation in ("STORE_GLOBAL", "STORE_DEREF", "STORE_ATTR"):
-                    self.assigned.add(argument)
+                    self.assigned.add(f".{argument}" if operation == "STORE_ATTR" else argument)
                 elif operation == "LOAD_GLOBAL" and argument in function.__globals__:
                     read.append((argument, function.__globals__[argument]))
                 elif operation == "IMPORT_NAME":
@@ -157,7 +158,7 @@ class _Walk:
                 elif operation in ("LOAD_ATTR", "LOAD_METHOD") and read:
                     owner = read[-1][1]
                     if isinstance(owner, ModuleType) and _is_own_module(owner.__name__):
-                        read.append((argument, vars(owner).get(argument)))
+                        read.append((f".{argument}", vars(owner).get(argument)))
         return read
 
     def _add_imported_file(self, module: str) -> None:
