@@ -70,7 +70,8 @@ func (c Config) needsMention(key string, v reflect.Value, titles []Method) bool 
 		}
 	})
 	isOfOtherSection := func(m Method) bool { return !isKeyInSection(key, m.Section) }
-	return slices.Equal(slices.DeleteFunc(slices.Clone(titles), isOfOtherSection), slices.DeleteFunc(c.listMethodTitles(), isOfOtherSection))
+	return slices.Equal(slices.DeleteFunc(slices.Clone(titles), isOfOtherSection),
+		slices.DeleteFunc(c.listMethodTitles(), isOfOtherSection))
 }
 
 // maxMethodValueRunes is the length from which a value, such as a table of factors, is abbreviated.

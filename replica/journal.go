@@ -201,7 +201,8 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 		Loss: c.Loss, Norm: c.Norm, Samples: int(c.Samples), Steps: report.Steps, BytesUp: bytes, BytesDown: report.Downloaded,
 		Contraction: report.Contraction, ErrorNorm: report.ErrorNorm, Eta: report.Eta, LogSeconds: toSeconds(report.Logged),
 		Score: d.Choice.Score, Probability: d.Choice.Probability, Components: d.Choice.Components, Density: d.Choice.Density,
-		ProcessSeconds: toSeconds(waits.Process), EvaluationSeconds: toSeconds(waits.Evaluation), FunctionSeconds: toSeconds(waits.Function),
+		ProcessSeconds: toSeconds(waits.Process), EvaluationSeconds: toSeconds(waits.Evaluation),
+		FunctionSeconds: toSeconds(waits.Function),
 	}
 	if j.Private {
 		row.Contraction, row.ErrorNorm, row.Eta = math.NaN(), math.NaN(), math.NaN()

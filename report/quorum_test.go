@@ -65,7 +65,8 @@ func TestQuorumHasItsGainAndPrice(t *testing.T) {
 		if a, b := c.Runs[0].TimeToTarget, c.Runs[1].TimeToTarget; a != nil && b != nil && b.Seconds < a.Seconds {
 			sooner++
 		}
-		gain, price := c.Pools[1].Figures["updates_per_second"].Mean/c.Pools[0].Figures["updates_per_second"].Mean, 100*measureLateData(after)
+		gain := c.Pools[1].Figures["updates_per_second"].Mean / c.Pools[0].Figures["updates_per_second"].Mean
+		price := 100 * measureLateData(after)
 		t.Logf("%s %s: gain %s, really %.2f; price %s, really %.1f", sets[0], m[1], m[2], gain, m[3], price)
 		for i, measured := range []float64{gain, price} {
 			stated, err := strconv.ParseFloat(m[2+i], 64)

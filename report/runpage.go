@@ -41,9 +41,10 @@ func singleRunPage(l loadedRun, c Comparison) page {
 		Alert:  l.statusAlert(),
 		Lede: slices.Concat(c.Runs[0].DescribeCauses(), l.withSitesHeadline(l.summarySentences(c)),
 			l.describeEmulation(), describeData([]loadedRun{l})),
-		Figures:  l.keyStatistics(),
-		Sections: slices.Insert(sections, page{Sections: sections}.CountLeadingSections(), nonEmptySections(methodsSection(l, sections))...),
-		Source:   l.Dir, HasNavigation: true,
+		Figures: l.keyStatistics(),
+		Sections: slices.Insert(sections, page{Sections: sections}.CountLeadingSections(),
+			nonEmptySections(methodsSection(l, sections))...),
+		Source: l.Dir, HasNavigation: true,
 	}
 }
 

@@ -1,9 +1,11 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -31,6 +33,20 @@ func simulateWith(t *testing.T, sets ...string) *record.Loaded {
 	l, err := record.Open(folder.Dir)
 	must(t, err)
 	return l
+}
+
+// writeSmallTable writes a table of three classes, on which an evaluation takes microseconds.
+func writeSmallTable(t *testing.T) string {
+	t.Helper()
+	r, text := rand.New(rand.NewPCG(1, 1)), []byte("a,b,c,label\n")
+	for i := range 360 {
+		x := []float64{r.NormFloat64(), r.NormFloat64(), r.NormFloat64()}
+		x[i%3] += 2.5
+		text = fmt.Appendf(text, "%.3f,%.3f,%.3f,%d\n", x[0], x[1], x[2], i%3)
+	}
+	path := filepath.Join(t.TempDir(), "table.csv")
+	must(t, os.WriteFile(path, text, 0o600))
+	return path
 }
 
 var sharedDataSets sync.Map
@@ -66,10 +82,12 @@ func TestVerdictsAreNeverReversed_Long(t *testing.T) {
 	seeds := 3
 	if suite.IsFull() {
 		seeds = 5
-		variants = append(variants, variant{"5", time.Millisecond}, variant{"1", time.Second}, variant{"13", time.Second}, variant{"2s", time.Second})
+		variants = append(variants,
+			variant{"5", time.Millisecond}, variant{"1", time.Second}, variant{"13", time.Second}, variant{"2s", time.Second})
 	}
+	table := writeSmallTable(t)
 	cells, verdicts, reversedByLateMean := 0, 0, 0
-	for env := range suite.Repeats(1, 18) {
+	for env := range suite.Repeats(1, 24) {
 		r := rand.New(rand.NewPCG(suite.Seed(), uint64(env)))
 		pair, rates := r.Perm(len(policies))[:2], []float64{0.02 + 0.1*r.Float64(), 0.02 + 0.1*r.Float64()}
 		base := []string{"clients={count: 12, concurrency: 4}", fmt.Sprint("problem.partition.alpha=", 0.3+3*r.Float64())}
@@ -82,22 +100,23 @@ func TestVerdictsAreNeverReversed_Long(t *testing.T) {
 		for _, v := range variants {
 			stop := []string{
 				fmt.Sprintf("stop={versions: 0, time: %v}", time.Duration(length)*v.unit), fmt.Sprint("stop.versions=", length),
-				fmt.Sprintf("stop={versions: 0, rounds: %d}", length/3), "stop={versions: 400, target: {metric: test_accuracy, value: 0.45}}",
+				fmt.Sprintf("stop={versions: 0, rounds: %d}", length/3), "stop={versions: 400, target: {metric: loss, value: 0.6}}",
 			}[max(0, env%6-2)]
 			var runs []*record.Loaded
 			for i := range 2 * seeds {
-				runs = append(runs, simulateWith(t, append(base, stop, fmt.Sprint("name=p", i%2), fmt.Sprint("seed=", 1+i/2),
+				runs = append(runs, simulateWith(t, append(base, stop, "problem.dataset=csv:"+table,
+					fmt.Sprint("name=p", i%2), fmt.Sprint("seed=", 1+i/2),
 					"aggregate="+policies[pair[i%2]], fmt.Sprint("local.lr=", rates[i%2]), "evaluate.every="+v.every,
 					fmt.Sprintf("clients.speed={kind: uniform, spread: %f, median: %v}", spread, v.unit))...))
 			}
 			for range 3 {
 				r.Shuffle(len(runs), func(i, j int) { runs[i], runs[j] = runs[j], runs[i] })
-				c, err := Compare(runs, nil)
+				c, err := Compare(runs, cmp.Or(commonTarget(wrapRuns(runs)), &Target{"loss", math.NaN()}))
 				must(t, err)
 				if cells++; c.leadOverRunnerUp != nil && c.leadOverRunnerUp.describeDoubt() == "" {
 					winners[c.leadOverRunnerUp.bestLabel], verdicts = v, verdicts+1
 				}
-				late, _ := c.measureLead("late_mean", -1, func(r *ComparedRun) boundedValue { return boundedValue{value: r.lateMean} })
+				late, _ := c.measureLead("late_mean", 1, func(r *ComparedRun) boundedValue { return boundedValue{value: r.lateMean} })
 				if late != nil && !late.difference.isInsignificant() && c.Target == nil {
 					lateWinners[late.bestLabel] = true
 				}

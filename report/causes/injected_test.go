@@ -21,7 +21,8 @@ func TestInjectedDelaysAreChargedToTheirPhase(t *testing.T) {
 		}
 		before := simulated(t, base...).SecondsPerVersion()
 		for phase, set := range map[Phase]string{
-			Compute: fmt.Sprintf("clients.speed.median=%.3fs", 1+delay), Upload: "clients.link.up=" + rate, Download: "clients.link.down=" + rate,
+			Compute: fmt.Sprintf("clients.speed.median=%.3fs", 1+delay),
+			Upload:  "clients.link.up=" + rate, Download: "clients.link.down=" + rate,
 			Window: fmt.Sprintf("aggregate={kind: fedfix, window: %.3fs}", 1+delay),
 		} {
 			after := simulated(t, append(base, set)...).SecondsPerVersion()

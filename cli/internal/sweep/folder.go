@@ -98,10 +98,10 @@ type foundRun struct {
 func (f *sweepFolder) findRun(cfg config.Config) (foundRun, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	text := string(cfg.YAML())
-	found := foundRun{changedFile: f.changed[text]}
+	text := cfg.YAML()
+	found := foundRun{changedFile: f.changed[string(text)]}
 	sources, _ := record.HashPrograms(cfg)
-	for _, run := range slices.Backward(f.folders[text]) {
+	for _, run := range slices.Backward(f.folders[string(text)]) {
 		if !isReusable(run) {
 			continue
 		}

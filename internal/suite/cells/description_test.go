@@ -12,17 +12,17 @@ import (
 )
 
 // Two configs that differ in one key of the algorithm, after resolution, have different descriptions.
-func TestEveryKeyOfTheAlgorithmChangesTheDescription_Long(t *testing.T) {
-	suite.Long(t)
+func TestEveryKeyOfTheAlgorithmChangesTheDescription_Full(t *testing.T) {
+	suite.Full(t)
 	g, _ := NewGenerator("clients.count=8")
 	for _, d := range describeAlgorithmKeys() { // the generator leaves out the numbers that are on by default
-		if listChoices(&d) == nil && !d.IsSection() && d.Name != "staleness.factors" && suite.IsFull() {
+		if listChoices(&d) == nil && !d.IsSection() && d.Name != "staleness.factors" {
 			_ = slices.ContainsFunc([]string{"0.35", "3", "3s"}, func(value string) bool { return g.addLevel(&d, value) })
 		}
 	}
 	cells, keys := 0, map[string]bool{}
 	for _, l := range g.levels {
-		for _, around := range prerequisites[:min(len(prerequisites), suite.Repeats(1, 4))] {
+		for _, around := range prerequisites[:4] {
 			cell := g.needs[l].with(around)
 			own, err := config.New(slices.Concat(g.base, cell.Sets())...)
 			if cell == nil || err != nil || l.key == "compress.budget" { // that only moves vectors to the disk
@@ -41,7 +41,8 @@ func TestEveryKeyOfTheAlgorithmChangesTheDescription_Long(t *testing.T) {
 				}
 				cells, keys[l.key] = cells+1, true
 				if reflect.DeepEqual(own.DescribeRun(), changed.DescribeRun()) {
-					t.Errorf("%s=%s does not change the description of %q: %s", l.key, l.value, cell.Sets(), own.DescribeRun().FormatMethods())
+					t.Errorf("%s=%s does not change the description of %q: %s",
+						l.key, l.value, cell.Sets(), own.DescribeRun().FormatMethods())
 				}
 			}
 		}
@@ -54,7 +55,7 @@ func TestEveryKeyOfTheAlgorithmChangesTheDescription_Long(t *testing.T) {
 	}
 }
 
-// The generator has no cells for these keys.
+// This test has the keys for which the generator has no cells, and a few of its others.
 func TestKeysOfProgramsAndPrivacyChangeTheDescription(t *testing.T) {
 	for base, sets := range map[string][]string{
 		"aggregate={kind: program, command: [a]}": {"aggregate.name=x", "aggregate.args.mu=0", "aggregate.command=[b]"},
@@ -62,7 +63,9 @@ func TestKeysOfProgramsAndPrivacyChangeTheDescription(t *testing.T) {
 		"staleness={kind: table, factors: [1]}":   {"staleness.factors=[1, 0.5]"},
 		"aggregate.step=0.5":                      {"aggregate.step=0.3"},
 		"privacy.kind=client":                     {"privacy.epsilon=3", "privacy.delta=1e-6", "privacy.clip=2"},
-		"problem.kind=learn":                      {"problem.l2=0.1", "problem.class_weights=balanced", "local.lr=0.3", "local.prox=1", "aggregate.max_norm=12x"},
+		"problem.kind=learn": {
+			"problem.l2=0.1", "problem.class_weights=balanced", "local.lr=0.3", "local.prox=1", "aggregate.max_norm=12x",
+		},
 	} {
 		for _, set := range sets {
 			own, err := config.New(base)
