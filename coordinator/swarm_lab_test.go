@@ -157,7 +157,9 @@ func (s *swarmLab) configureNode(c *Config) {
 	c.receiveStatus = func(n web.Node) { s.statuses.Store(id, n) }
 	c.freeDiskSpace = func(string) uint64 { return 1 << 40 }
 	c.diskWriteHook = func() error {
-		sleepMs(p.DiskMs)
+		if s.findStatus(id) != nil { // a starting node writes under a mutex, which would stop virtual time
+			sleepMs(p.DiskMs)
+		}
 		if _, isFull := s.fullDisks.Load(id); isFull {
 			return syscall.ENOSPC
 		}

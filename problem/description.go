@@ -64,6 +64,8 @@ type Description struct {
 	Choices []kind.ResolvedSetting `json:",omitzero"`
 	// Partition says how the data set was divided among the clients, for display; it may be empty.
 	Partition string `json:",omitzero"`
+	// CodeDigest identifies the source files of the worker that has described a cluster's problem.
+	CodeDigest string `json:",omitzero"`
 	// ClientNames has the site or user that each client stands for, if the data set names them.
 	ClientNames []string `json:",omitzero"`
 }
@@ -271,9 +273,9 @@ func (d *Description) MeasureNames() string {
 func (d *Description) Digest() string {
 	shared := *d
 	shared.Data, shared.Content, shared.Warnings, shared.Choices = "", "", nil, nil
-	shared.Unweighted = false                                  // equal weights are the same problem, whether declared or assumed
-	shared.Saved, shared.Order, shared.HFConfig = nil, nil, "" // the form of the model file does not affect training
-	shared.Partition, shared.ClientNames = "", nil
+	shared.Unweighted = false                                             // equal weights are the same problem, whether declared or assumed
+	shared.Saved, shared.Order, shared.HFConfig = nil, nil, ""            // the form of the model file does not affect training
+	shared.Partition, shared.ClientNames, shared.CodeDigest = "", nil, "" // sites may have programs of their own
 	shared.FrozenDigest, shared.OpenMetrics = "", false
 	if d.OpenMetrics {
 		shared.Measures = nil

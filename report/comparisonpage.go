@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"weir/config"
 	"weir/problem"
 	"weir/report/chart"
 )
@@ -27,9 +26,9 @@ func comparisonPage(runs []loadedRun, c Comparison) page {
 		Alert:  failureAlert(c),
 		Lede:   append(summariseComparison(runs, c), describeData(runs)...),
 		Sections: nonEmptySections(
-			resultsSection(c),
-			comparedMethodsSection(runs, c),
 			overlaidCurvesSection(runs, c),
+			resultsSection(c),
+			comparedMethodsSection(c),
 			criticalPathComparison(c),
 			biasComparison(runs, c),
 			section{ID: "statistics", Title: "All statistics", Panels: []panel{{Grid: c.fitResultTable(true), Wide: true}}}.foldAway(),
@@ -83,7 +82,14 @@ func summariseComparison(runs []loadedRun, c Comparison) []string {
 		return []string{"The runs solve different problems, so they are not ranked."}
 	}
 	if c.Target != nil && c.describeRarelyEvaluatedRuns() == "" {
-		return append(describeFastestConfig(c, c.clock), c.Caveats()...)
+		lede := describeFastestConfig(c, c.clock)
+		if l := c.computeLeadByTime(); l != nil && l.describeDoubt() != "" && !c.allWaterFillingGames {
+			lede = slices.Insert(lede, 0, c.describeLead(l))
+		}
+		return append(lede, slices.DeleteFunc(c.Caveats(), func(text string) bool { return text == lede[0] })...)
+	}
+	if c.describeLeadOverRunnerUp() != "" { // the verdict is the first caveat
+		return c.Caveats()
 	}
 	larger := runs[0].Summary.LargerIsBetter(c.Metric)
 	best := c.groupsWithLowestValue(func(p Pool) float64 {
@@ -103,9 +109,12 @@ func summariseComparison(runs []loadedRun, c Comparison) []string {
 	}
 	result := metricLabel(c.Metric) + " " + p.Figures[c.rankingKey()].String()
 	if !c.allWaterFillingGames {
-		result = "a late mean of " + formatColumn([]Estimate{p.Figures[c.rankingKey()]}, 4)[0] + " in " + metricLabel(c.Metric)
+		result = "a tail mean of " + formatColumn([]Estimate{p.Figures[c.rankingKey()]}, 4)[0] + " in " + metricLabel(c.Metric)
 	}
 	lede := []string{fmt.Sprintf("%s is best: %s%s.", p.Label, result, costs)}
+	if !c.allWaterFillingGames { // no test has compared it with another config
+		lede = []string{fmt.Sprintf("%s has %s%s.", p.Label, result, costs)}
+	}
 	if len(best) > 1 {
 		lede = []string{fmt.Sprintf("%s are equally good: %s.", c.joinLabels(best), result)}
 	}
@@ -285,7 +294,7 @@ func resultsSection(c Comparison) section {
 		notes = append(notes, fmt.Sprintf("Speeds are relative to %s.", c.Pools[0].Label))
 	}
 	if !c.allWaterFillingGames {
-		notes = append(notes, lateMeanExplanation, biasExplanation)
+		notes = append(notes, "The tail mean is the mean of a run's curve over "+c.Tail.describe(c.clock)+".", biasExplanation)
 	}
 	return section{
 		ID: "runs", Title: "Results", Panels: []panel{{Grid: c.fitResultTable(false), Wide: true, Notes: c.Notes()}},
@@ -303,11 +312,11 @@ func (c Comparison) fitResultTable(isFull bool) *htmlTable {
 }
 
 // comparedMethodsSection lists the methods of each config.
-func comparedMethodsSection(runs []loadedRun, c Comparison) section {
+func comparedMethodsSection(c Comparison) section {
 	p := panel{Wide: true}
 	for _, pool := range c.Pools {
-		if methods := runs[pool.Runs[0]].Summary.Methods; methods != nil {
-			p.Items = append(p.Items, listItem{Name: pool.Label, Text: config.RunDescription{Methods: methods}.FormatMethods()})
+		if pool.Methods != "" {
+			p.Items = append(p.Items, listItem{Name: pool.Label, Text: pool.Methods})
 		}
 	}
 	return section{ID: "methods", Title: "Methods", Panels: []panel{p}, IsFolded: len(c.Pools) > maxDistinctSeries}
@@ -325,7 +334,7 @@ func biasComparison(runs []loadedRun, c Comparison) section {
 		marks = append(marks, legendEntry{p.Label, "", i})
 	}
 	first := runs[0].Summary.Bias.Classes
-	if len(first) < 2 || len(c.Pools) > 6 || c.allWaterFillingGames || runs[0].Summary.Privacy.HidesUpdates() {
+	if len(first) < 2 || len(c.Pools) > 6 || slices.ContainsFunc(runs, func(l loadedRun) bool { return !HasBias(l.Loaded) }) {
 		return section{}
 	}
 	for k, class := range first {

@@ -84,6 +84,11 @@ func runProblem[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 			return Result{}, err
 		}
 	}
+	if opt.Resume && opt.Resumed != nil {
+		if err := opt.Resumed(r.replica.Ledger.Version()); err != nil {
+			return Result{}, err
+		}
+	}
 	if fromScratch {
 		err = r.startRun()
 	} else if opt.ReadmitsClients {
@@ -129,7 +134,7 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	}
 	for _, warning := range d.Warnings {
 		if opt.Warn != nil { // now, and not only in the summary of a long run
-			opt.Warn(errors.New(warning))
+			opt.Warn(errors.New("warning: " + warning))
 		}
 	}
 	rules := cfg.Ledger()
