@@ -108,6 +108,10 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 		return
 	}
 	l.updateQueue.preAggregator.batchSizes.recordDecision(d, e.Kind == replica.AdmissionEntry)
+	if c := &e.Command; c.Kind == ledger.Register && l.groups == nil && l.sessions.clientHosts.get(c.Client) == nil {
+		// The worker gave the client up while its registration was on its way into the log.
+		l.sessions.scheduleDeparture(clientLastSeen{c.Client, l.n.state.Ledger.Mark(), l.sessions.withdrawals[c.Client].why})
+	}
 	if d.Stopped != "" {
 		l.mustAnnounceStop, l.attendance.hasStopped, l.attendance.pauseDeadline = true, true, 0
 		l.observer.observeMachinesLocked(true)

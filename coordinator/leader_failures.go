@@ -107,11 +107,11 @@ func (l *leader[T]) recordWithdrawalsLocked(s *replica.State[T], w *workerSessio
 	withdraw := func(clients []uint32, standing replica.Standing, why string) {
 		for _, id := range clients {
 			if folder := l.n.cfg.Keys; !h.Covers(id) || folder != nil && !folder.Users.HostsClient(h.Worker, id) || !s.Ledger.Known(id) ||
-				l.sessions.clientHosts.get(id) != nil || l.sessions.withdrawals[id] == (withdrawal{w, standing}) {
+				l.sessions.clientHosts.get(id) != nil || l.sessions.withdrawals[id] == (withdrawal{w, standing, why}) {
 				continue
 			}
 			group := s.FindContributor(id) // which cannot continue without a member
-			l.sessions.withdrawals[id] = withdrawal{w, standing}
+			l.sessions.withdrawals[id] = withdrawal{w, standing, why}
 			w.hasFinishedClients = w.hasFinishedClients || standing == replica.Finished
 			if logged := s.FindStanding(group); logged == replica.Present || logged == replica.Absent {
 				l.sessions.scheduleDeparture(clientLastSeen{group, w.windowCountAtHeartbeat, why})

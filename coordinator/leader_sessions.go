@@ -51,6 +51,7 @@ func (w *workerSession) hasClientData() bool { return len(w.clients) > 0 || w.ha
 type withdrawal struct {
 	worker   *workerSession
 	standing replica.Standing
+	why      string // the reason of the Leave command
 }
 
 // sessionView is what status requests see of the leader. It is immutable.

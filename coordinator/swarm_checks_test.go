@@ -32,7 +32,7 @@ const (
 
 // awaitEnd checks liveness: the nodes finish the run, and the workers exit.
 func (s *swarmLab) awaitEnd() error {
-	var version uint64
+	var version, refused uint64
 	var wait *replica.Wait
 	began, progressed, waitingSince, remedies := time.Now(), time.Now(), time.Now(), 0
 	for ; ; sleepMs(250) {
@@ -46,6 +46,9 @@ func (s *swarmLab) awaitEnd() error {
 		status := s.readStatus()
 		if status.Version > version {
 			version, progressed, waitingSince = status.Version, time.Now(), time.Now()
+		}
+		if status.Updates.Refused > refused { // refusals lead to an exclusion
+			refused, progressed = status.Updates.Refused, time.Now()
 		}
 		if status.Wait != wait {
 			wait, waitingSince = status.Wait, time.Now()
@@ -173,14 +176,17 @@ func (s *swarmLab) checkRecordIsFinal() error {
 	}
 	sleepMs(3000) // for copies of saved models
 	first := s.findLeader()
-	before := s.readFolder(first)
-	for range 2 {
-		s.kill(first)
-		sleepMs(3000)
-		s.startProcesses(first)
-		sleepMs(5000)
+	readClocks := func() string { // the node writes them again after its next snapshot
+		n := s.findStatus(first)
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		return fmt.Sprint(n.stateLocked().SummaryWithSites(nil).Clocks)
 	}
-	if !maps.Equal(before, s.readFolder(first)) {
+	before, clocks := s.readFolder(first), readClocks()
+	s.kill(first)
+	sleepMs(3000)
+	s.startProcesses(first)
+	if sleepMs(15000); !maps.Equal(before, s.readFolder(first)) || clocks != readClocks() {
 		return errors.New("final: a restart has changed a finished record")
 	}
 	return nil

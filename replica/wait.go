@@ -133,8 +133,12 @@ func (r *Run[T]) listSites(clients []uint32, workers []config.Worker) (sites []s
 }
 
 func formatClientsAtSites(clients []uint32, sites []string) string {
-	if len(sites) == 0 {
-		return listClients(clients)
+	who := listClients(clients)
+	if len(clients) > maxClientsListedInWarning {
+		who = fmt.Sprintf("%s and %d more", listClients(clients[:maxClientsListedInWarning]), len(clients)-maxClientsListedInWarning)
 	}
-	return fmt.Sprintf("%s (%s)", listClients(clients), words.ShortList(sites))
+	if len(sites) == 0 {
+		return who
+	}
+	return fmt.Sprintf("%s (%s)", who, words.ShortList(sites))
 }
