@@ -167,8 +167,8 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 	if fact != "" {
 		fmt.Fprintf(out, "%s %s\n", s.Name, fact)
 	}
-	// A diverged or interrupted run prints its own next step. A run of sites cannot be repeated here.
-	if s.StoppedBy != "diverged" && s.StoppedBy != "interrupt" && len(s.Sites) == 0 {
+	// A diverged, failed or interrupted run prints its own next step. A run of sites cannot be repeated here.
+	if s.StoppedBy != "diverged" && s.StoppedBy != "interrupt" && s.StoppedBy != "error" && len(s.Sites) == 0 {
 		fmt.Fprintln(out, "next: "+cmp.Or(next, suggestFlowerNextCommand(j), suggestNextCommand(j)))
 	}
 	return nil

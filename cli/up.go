@@ -163,8 +163,11 @@ func (r *clusterRun) newObserver(p *display.Progress) local.Observer {
 			hasShownGuesses = true
 			p.PrintChoices(s.Choices)
 		}
+		if s.Wait != nil && s.Stall != "" {
+			s.Stall = s.Wait.Reason // without the remedy: weir up restarts its workers itself
+		}
 		if w := s.Wait; w != nil && len(w.Clients) > 0 && s.Stall != "" && w.Code != replica.WaitForRestart && w.Reason != shownWait && !r.Quiet {
-			shownWait = w.Reason // without the remedy: weir up restarts its workers itself
+			shownWait = w.Reason
 			p.PrintNotice(display.ReplaceUnprintable(shownWait))
 		}
 		p.Update(s.Done, func() string { return display.FormatClusterProgress(s) })

@@ -33,6 +33,7 @@ type taskScheduler[T vec.Float] struct {
 	cfg                 *Config
 	log                 *zap.Logger
 	loop                leaderLoop[T]
+	attendance          *attendance
 	sessions            *sessionTable
 	proposer            *batchProposer
 	evaluator           *evaluator[T]
@@ -50,6 +51,7 @@ type taskScheduler[T vec.Float] struct {
 	initialModelFrames       int                                 // frames of the initial model proposed so far
 	initialModelDone         bool                                // no more frames of the initial model are accepted
 	failedEvalVersionPlusOne uint64                              // Task.Evaluate of the evaluation that has already failed once
+	isOnHold                 bool                                // see updateHoldLocked
 	workersReconnected       bool                                // see updateWorkersReconnectedLocked
 
 	lastProgressTime time.Duration // lease-clock time of the assignment or of the latest result
@@ -75,7 +77,7 @@ func (t *taskScheduler[T]) selectTask() protocol.Task {
 	switch {
 	case s.Problem == nil:
 		return protocol.Task{Describe: !t.initialModelDone && s.Ledger.Stopped() == ""}
-	case t.cfg.Run.Evaluate.By == "clients" && (!s.Ledger.Started() || !t.updateWorkersReconnectedLocked(s)): // wait for missing clients
+	case t.cfg.Run.Evaluate.By == "clients" && (!s.Ledger.Started() || !t.updateWorkersReconnectedLocked(s) || t.updateHoldLocked(s)):
 	case t.evaluator.problem == nil:
 		if v := t.evaluator.queue.takeVersionLocked(); v != nil {
 			return protocol.Task{Evaluate: v.Number + 1}
@@ -95,16 +97,30 @@ func (t *taskScheduler[T]) updateWorkersReconnectedLocked(s *replica.State[T]) b
 				return false
 			}
 		}
-		for i := range uint32(s.Ledger.Clients()) {
-			// A worker hosts its clients from its first heartbeat on, but gets tasks only once its join is in the log.
-			host := t.sessions.clientHosts.get(i)
-			if s.Ledger.Standing(s.FindContributor(i)).Present && (host == nil || len(host.clients) == 0) {
-				return false
-			}
+		if t.lacksPresentClient(s) {
+			return false
 		}
 	}
 	t.workersReconnected = true
 	return true
+}
+
+// updateHoldLocked records and reports whether an evaluation by the clients waits, like the round, for held clients.
+func (t *taskScheduler[T]) updateHoldLocked(s *replica.State[T]) bool {
+	mayLackClient := t.isOnHold || len(t.attendance.held)+len(t.sessions.departedClients) > 0
+	t.isOnHold = mayLackClient && s.Ledger.Stopped() == "" && t.lacksPresentClient(s)
+	return t.isOnHold
+}
+
+func (t *taskScheduler[T]) lacksPresentClient(s *replica.State[T]) bool {
+	for i := range uint32(s.Ledger.Clients()) {
+		// A worker hosts its clients from its first heartbeat on, but gets tasks only once its join is in the log.
+		host := t.sessions.clientHosts.get(i)
+		if s.Ledger.Standing(s.FindContributor(i)).Present && (host == nil || len(host.clients) == 0) {
+			return true
+		}
+	}
+	return false
 }
 
 // assignTask assigns the current task to a worker if it is unassigned. A federated evaluation

@@ -49,7 +49,8 @@ func TestTaskSchedulerReassignsATaskThatTimesOut(t *testing.T) {
 	}
 	loop := &recordingLoop{state: s}
 	tasks := &taskScheduler[float32]{
-		cfg: cfg, log: zap.NewNop(), loop: loop, sessions: newTestSessions(cfg), mu: new(sync.Mutex), timeout: initialTaskTimeout,
+		attendance: new(attendance),
+		cfg:        cfg, log: zap.NewNop(), loop: loop, sessions: newTestSessions(cfg), mu: new(sync.Mutex), timeout: initialTaskTimeout,
 		signedVersionLocked: func() protocol.Newest { return protocol.Newest{} }, revokedTasksByWorker: map[string]int{},
 	}
 	for _, now := range []time.Duration{0, initialTaskTimeout / 2, initialTaskTimeout + maxLeaseClockStep} {

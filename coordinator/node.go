@@ -303,7 +303,7 @@ func (n *node[T]) serve(ctx context.Context) error {
 	}
 	select {
 	case <-n.runFinished:
-		n.log.Warn("the run of this folder is over; to begin another, give it a name or --dir of its own",
+		n.log.Warn("the run of this folder is over; "+replica.AdviseAfterEnd(n.statusView.Load().run.Stopped, n.cfg.Run.Rules()),
 			zap.String("record", filepath.Join(n.cfg.Dir, "run")))
 	default:
 	}
@@ -336,6 +336,9 @@ func (n *node[T]) serve(ctx context.Context) error {
 		level = zap.ErrorLevel
 	}
 	n.log.Log(level, "run finished", zap.String("stopped", stopped))
+	if level == zap.ErrorLevel && n.statusView.Load().run.Version > 0 {
+		n.log.Info(replica.AdviseAfterEnd(stopped, n.cfg.Run.Rules()))
+	}
 	if err := n.quorum.Snapshot(); err != nil { // lets a restarted node see, without a quorum, that the run has finished
 		n.log.Warn("cannot take the final snapshot", zap.Error(err))
 	}

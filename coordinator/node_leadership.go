@@ -93,7 +93,8 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		readParameters: func(v *ledger.Version[T]) ([]T, error) { return n.downloads.versions.readParameters(v) },
 	}
 	l.tasks = &taskScheduler[T]{
-		cfg: &n.cfg, log: n.log, loop: l, sessions: l.sessions, proposer: l.proposer, evaluator: l.evaluator, rateLimiter: n.rateLimiter,
+		attendance: l.attendance,
+		cfg:        &n.cfg, log: n.log, loop: l, sessions: l.sessions, proposer: l.proposer, evaluator: l.evaluator, rateLimiter: n.rateLimiter,
 		mu: &n.mu, signedVersionLocked: n.signedVersionLocked, publish: n.publish, stopNode: n.cancelWithError,
 		taskTimeByWorker: map[string]time.Duration{}, revokedTasksByWorker: map[string]int{}, timeout: initialTaskTimeout,
 	}

@@ -176,17 +176,17 @@ func (s *swarmLab) checkRecordIsFinal() error {
 	}
 	sleepMs(3000) // for copies of saved models
 	first := s.findLeader()
-	readClocks := func() string { // the node writes them again after its next snapshot
+	readSummary := func() string { // the node writes it again after its next snapshot
 		n := s.findStatus(first)
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		return fmt.Sprint(n.stateLocked().SummaryWithSites(nil).Clocks)
+		return string(protocol.Encode(n.stateLocked().SummaryWithSites(nil)))
 	}
-	before, clocks := s.readFolder(first), readClocks()
+	before, summary := s.readFolder(first), readSummary()
 	s.kill(first)
 	sleepMs(3000)
 	s.startProcesses(first)
-	if sleepMs(15000); !maps.Equal(before, s.readFolder(first)) || clocks != readClocks() {
+	if sleepMs(15000); !maps.Equal(before, s.readFolder(first)) || summary != readSummary() {
 		return errors.New("final: a restart has changed a finished record")
 	}
 	return nil
@@ -254,6 +254,12 @@ func (s *swarmLab) checkResults(r *record.Loaded, files map[string]string) error
 		}
 		if s.cfg.Evaluate.By == "clients" && len(v.Metrics) > 0 && !strings.Contains(files["clients.csv"], fmt.Sprintf("\n%d,", v.Version)) {
 			return fmt.Errorf("results: clients.csv lacks version %d", v.Version)
+		}
+		rows := strings.Count(files["clients.csv"], fmt.Sprintf("\n%d,", v.Version))
+		mayBePartial := !s.plan.IsPlanned || !aggregate.Rounds(s.cfg.Aggregate.Policy) || v.Version+2 > r.Summary.Versions
+		if rows > 0 && rows < strings.Count(files["clients.csv"], "\n0,") && s.cfg.Clients.Maximum == 0 &&
+			(!mayBePartial || !strings.Contains(fmt.Sprint(r.Summary.Warnings), "evaluations lack")) {
+			return fmt.Errorf("results: only %d clients have evaluated version %d; warnings: %s", rows, v.Version, r.Summary.Warnings)
 		}
 	}
 	if m, has := r.Summary.Metrics[s.cfg.Checkpoint.Best]; has && (r.Summary.BestModel == nil || r.Summary.BestModel.Version != m.AtBestVersion) {

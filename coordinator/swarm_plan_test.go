@@ -69,7 +69,7 @@ var fiveMethods = []string{
 
 // plannedOptions leave the result of a synchronous run independent of the order of arrivals.
 var plannedOptions = []string{
-	"outer.kind=nesterov", "evaluate.by=clients", "evaluate.every=1", "aggregate.wait_for_all=true", "checkpoint.every=5",
+	"outer.kind=nesterov", "evaluate={by: clients, every: 1}", "aggregate.wait_for_all=true", "checkpoint.every=5",
 }
 
 var (

@@ -19,6 +19,9 @@ type Absences struct {
 	First, Last uint64            // the first and the last of those versions
 	Flushes     uint64            // versions from a buffer that retired or excluded clients left unfilled
 
+	// Evaluations by the clients of a run that has no Coverage. A full one has MaxEvaluators clients.
+	Evaluations, FullEvaluations, MaxEvaluators int
+
 	HasLeftSimulation bool // a run with clients.durations no longer equals its simulation
 }
 
@@ -54,6 +57,15 @@ func (s *State[T]) recordAbsences(c *ledger.Command, d *ledger.Decision) {
 	}
 	for _, round := range d.Assign {
 		a.endAbsence(round.Client, l.Version())
+	}
+}
+
+func (a *Absences) countEvaluation(clients int) {
+	if clients > a.MaxEvaluators {
+		a.MaxEvaluators, a.FullEvaluations = clients, 0
+	}
+	if a.Evaluations++; clients == a.MaxEvaluators {
+		a.FullEvaluations++
 	}
 }
 
@@ -95,6 +107,10 @@ func (r *Run[T]) listAbsenceWarnings() (warnings []string) {
 		clients := slices.Sorted(maps.Keys(a.HasMissed))
 		warnings = append(warnings, fmt.Sprintf("%d of %d versions, from version %d to %d, were made without some sites; absent: %s",
 			a.Versions, r.Ledger.Version(), a.First, a.Last, formatClientsAtSites(clients, r.listSites(clients, nil))))
+	}
+	if partial := a.Evaluations - a.FullEvaluations; partial > 0 {
+		warnings = append(warnings, fmt.Sprintf("%d of %d evaluations lack some clients, so the best and final metrics may not hold "+
+			"for all data; clients.csv lists the clients of each", partial, a.Evaluations))
 	}
 	if a.Flushes > 0 {
 		warnings = append(warnings, fmt.Sprintf("%d of %d versions have fewer updates than aggregate.size, because clients were retired or excluded",

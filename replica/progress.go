@@ -121,7 +121,8 @@ func (r *Run[T]) findRestartWait(f *Facts) *Wait {
 
 // findWorkerWait returns the wait for a particular worker.
 func (r *Run[T]) findWorkerWait(f *Facts) *Wait {
-	if slices.ContainsFunc(f.Held, func(id uint32) bool { return r.Ledger.Standing(id).Awaited }) {
+	awaitsEvaluation := len(f.Held) > 0 && r.config.Evaluate.By == "clients" && len(r.config.Clients.Durations) > 0 && r.Journal.Awaits()
+	if awaitsEvaluation || slices.ContainsFunc(f.Held, func(id uint32) bool { return r.Ledger.Standing(id).Awaited }) {
 		return r.newWait(WaitForWorker, f.Held, f)
 	}
 	if id, isDue := r.FindDueArrival(); isDue && f.IsConnected != nil && len(r.config.Clients.Durations) > 0 {

@@ -156,3 +156,12 @@ func withTargetDirection(c config.Config, stop ledger.Bounds, p *problem.Descrip
 	}
 	return stop
 }
+
+// AdviseAfterEnd returns the next step for somebody who has the folders of a run that is over.
+func AdviseAfterEnd(stopped string, rules ledger.Rules) string {
+	const beginAnother = "to begin another, give it a name or --dir of its own"
+	if Failed(stopped) != "" && semantics.Has(rules, semantics.ResumedFailures) {
+		return "to continue the run, correct the error, start the nodes with --resume, and then the workers; " + beginAnother
+	}
+	return beginAnother
+}

@@ -135,6 +135,8 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 func (r *Run[T]) Validated(version uint64, all []problem.Own) error {
 	if r.evaluatesOwnData() {
 		r.Journal.Coverage.Pending = all
+	} else if r.config.Clients.Maximum == 0 && semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
+		r.Journal.Absences.countEvaluation(len(all))
 	}
 	return r.Journal.recordClientMetrics(version, all, r.Problem)
 }

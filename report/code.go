@@ -64,6 +64,10 @@ func (c *Comparison) describeCodeDifferences(runs []loadedRun) (notes []string) 
 				changed[name] = true
 			}
 		}
+		if slices.ContainsFunc(p.Runs, func(i int) bool { return runs[i].Code.Newest().Values != code.Newest().Values }) {
+			notes = append(notes, "The functions of "+p.Label+" read a variable that differs between its seeds: "+
+				"unless that is the seed, the row mixes different methods.")
+		}
 		for _, change := range code.DescribeChanges() {
 			notes = append(notes, "In "+p.Label+", "+change+".")
 		}

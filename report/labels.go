@@ -171,8 +171,8 @@ func (b labeller) formatLabels(keys []string) []string {
 				parts = append(parts, "simulated")
 			case key == runKindKey:
 				parts = append(parts, l.Summary.Kind)
-			case key == codeKey:
-				parts = append(parts, "code "+cmp.Or(l.abbreviateCode(), "unknown"))
+			case key == codeKey && l.abbreviateCode() != "":
+				parts = append(parts, "code "+l.abbreviateCode())
 			case value == "":
 			case key == "aggregate.kind":
 				parts = append(parts, b.policies[i])

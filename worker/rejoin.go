@@ -84,7 +84,7 @@ func (f *folderInfo) findObstacle(cfg *Config) error {
 	if err := cfg.checkResult(f.Stopped); err != nil {
 		return err
 	}
-	return fmt.Errorf("%w; to begin another, give it a name or --dir of its own", ErrRunOver)
+	return fmt.Errorf("%w; %s", ErrRunOver, replica.AdviseAfterEnd(f.Stopped, *f.Rules))
 }
 
 func hasClientFiles(dir string) bool {

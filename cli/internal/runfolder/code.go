@@ -48,7 +48,7 @@ func recordResumedCode(dir string, r record.Revision, notify func(string)) error
 		return err
 	}
 	if changes := after.DescribeChanges(); changes != nil && after.Newest().AfterVersion == r.AfterVersion {
-		notify(display.ReplaceUnprintable(changes[len(changes)-1]) + ": the new code makes all later versions")
+		notify(display.ReplaceUnprintable(changes[len(changes)-1]) + ": the new code makes all later versions, and replaces any that the run had")
 	}
 	return after.Write(dir)
 }
