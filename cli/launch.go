@@ -26,14 +26,16 @@ import (
 type launchCmd struct {
 	Kubernetes launchKubernetesCmd `cmd:"" help:"Write the manifests of a run."`
 	Slurm      launchSlurmCmd      `cmd:"" help:"Write one Slurm job for the nodes and workers of a run."`
-	SSH        launchSSHCmd        `cmd:"" name:"ssh" help:"Write the cluster file, the hosts and the keys for scripts/cluster."`
+	SSH        launchSSHCmd        `cmd:"" name:"ssh" help:"Write the launch of a run on machines that ssh reaches."`
 	Sweep      launchSweepCmd      `cmd:"" help:"Write the Kubernetes manifests of a sweep."`
 	Site       launchSiteCmd       `cmd:"" help:"Write the Kubernetes manifests of a service's site."`
 
+	Start  launchStartCmd  `cmd:"" help:"Check and submit a launch, or continue it."`
 	Wait   launchWaitCmd   `cmd:"" help:"Wait for a launch and fetch its results; fails if the run fails."`
 	Fetch  launchFetchCmd  `cmd:"" help:"Fetch the results so far."`
 	Status launchStatusCmd `cmd:"" help:"Show the state of a launched run."`
 	Scale  launchScaleCmd  `cmd:"" help:"Add or remove workers. Clients keep their state."`
+	Pause  launchPauseCmd  `cmd:"" help:"Stop the workers after their rounds; start continues the run."`
 	Stop   launchStopCmd   `cmd:"" help:"End a launched run at its newest version."`
 	Delete launchDeleteCmd `cmd:"" help:"Remove a launch: its processes, their state, and its folder."`
 
@@ -42,25 +44,52 @@ type launchCmd struct {
 
 func (launchCmd) Help() string {
 	return `A launch is a folder with all that a run needs on a cluster: keys, the clients of each worker, and a copy of the config and
-of the trainer's folder. You submit it with kubectl or sbatch. A changed run needs a new --name.
+of the trainer's folder. It remembers where and how it was submitted. A changed run needs a new --name.
 
 Examples:
 
   weir launch kubernetes train.yaml --image example.org/weir-torch:1 --workers 4 --gpus 1
-  kubectl apply -f launches/train/manifests.yaml
-  weir launch wait launches/train
-
   weir launch slurm train.yaml --workers 4 --sbatch=--time=4:00:00
-  sbatch launches/train/job.sbatch`
+  weir launch ssh train.yaml gpu1 gpu2 gpu3 --setup '. ~/venv/bin/activate'
+
+  weir launch start launches/train
+  weir launch wait launches/train`
 }
 
 // launchFlags are the flags of every launch.
 type launchFlags struct {
-	Name   string `placeholder:"NAME" help:"Name of the launch and its objects (default: that of the run, the sweep or the site)."`
-	Out    string `placeholder:"DIR" help:"Folder for the launch (default: launches/NAME)."`
-	CPUs   int    `name:"cpus" default:"1" placeholder:"N" help:"Cores of each worker (default: 1)."`
-	GPUs   int    `name:"gpus" placeholder:"N" help:"GPUs of each worker."`
-	Memory int64  `placeholder:"GIB" help:"Memory of each worker, in GiB (default: estimated)."`
+	Name   string    `placeholder:"NAME" help:"Name of the launch and its objects (default: that of the run, the sweep or the site)."`
+	Out    string    `placeholder:"DIR" help:"Folder for the launch (default: launches/NAME)."`
+	CPUs   int       `name:"cpus" default:"1" placeholder:"N" help:"Cores of each worker (default: 1)."`
+	GPUs   int       `name:"gpus" placeholder:"N" help:"GPUs of each worker."`
+	Memory gibibytes `placeholder:"GIB" help:"Memory of each worker, in GiB, such as 16 or 16Gi (default: estimated)."`
+}
+
+// gibibytes is a number that may have the unit which Kubernetes or Slurm would want.
+type gibibytes int64
+
+var gibibytesPattern = regexp.MustCompile(`(?i)G(i|B|iB)?$`)
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (g *gibibytes) UnmarshalText(text []byte) error {
+	n, err := strconv.ParseInt(gibibytesPattern.ReplaceAllString(string(text), ""), 0, 64)
+	if err != nil {
+		return fmt.Errorf("%q: must be a whole number of GiB, such as 16", text)
+	}
+	*g = gibibytes(n)
+	return nil
+}
+
+// shellFlags are the flags of the launches whose processes a shell starts.
+type shellFlags struct {
+	Setup  []string `sep:"none" placeholder:"LINE" help:"A line of shell that runs before the processes, such as 'module load cuda'. May be repeated."`
+	Env    []string `sep:"none" placeholder:"NAME=VALUE" help:"A variable for all processes. May be repeated."`
+	Secret []string `sep:"none" placeholder:"NAME" help:"A variable that start and scale take from your shell. The launch stores only its name. May be repeated."`
+}
+
+func (f shellFlags) newEnvironment() (launch.Environment, error) {
+	e := launch.Environment{Env: f.Env, Secrets: f.Secret, Setup: f.Setup}
+	return e, e.Validate(true)
 }
 
 // modelFlags are the flags of the launches that have a config.
@@ -76,13 +105,34 @@ type imageFlags struct {
 	Namespace string `placeholder:"NAME" help:"Namespace of the objects (default: kubectl's)."`
 	DataClaim string `xor:"data" placeholder:"NAME" help:"A volume claim with the data, which all workers can mount. It appears as /data."`
 	Download  string `xor:"data" placeholder:"SET" help:"A data set that each worker downloads, such as fashion-mnist."`
+
+	Env          []string `sep:"none" placeholder:"NAME=VALUE" help:"A variable for all pods. May be repeated."`
+	Secret       []string `sep:"none" placeholder:"NAME" help:"A Secret of the namespace, whose keys become variables of the trainers. May be repeated."`
+	StorageClass string   `placeholder:"NAME" help:"Storage class of the claims (default: the cluster's)."`
+	PodPatch     string   `placeholder:"F" help:"A YAML file with fields for every pod, such as limits, tolerations or a service account."`
 }
 
 var objectNamePattern = regexp.MustCompile(`^([a-z0-9]([-.a-z0-9]*[a-z0-9])?)?$`)
 
 func (f imageFlags) newSpec(kind launch.Kind) (launch.Spec, error) {
 	s := launch.Spec{Kind: kind, Image: f.Image, Namespace: f.Namespace, DataClaim: f.DataClaim, Download: f.Download}
-	for _, name := range []string{f.Namespace, f.DataClaim} {
+	s.Environment, s.StorageClass = launch.Environment{Env: f.Env, Secrets: f.Secret}, f.StorageClass
+	if err := s.Validate(false); err != nil {
+		return s, err
+	}
+	if f.Download != "" && !slices.ContainsFunc(dataSets, func(set dataSet) bool { return set.name == f.Download }) {
+		return s, console.Usagef("--download %s: is no data set that weir knows: weir data list names them", f.Download)
+	}
+	if f.PodPatch != "" {
+		text, err := config.ReadFile(f.PodPatch)
+		if s.PodPatch = string(text); err == nil {
+			_, err = launch.ParsePodPatch(s.PodPatch)
+		}
+		if err != nil {
+			return s, console.Usagef("--pod-patch %s: %v", f.PodPatch, err)
+		}
+	}
+	for _, name := range append([]string{f.Namespace, f.DataClaim, f.StorageClass}, f.Secret...) {
 		if !objectNamePattern.MatchString(name) {
 			return s, console.Usagef("%q: a name in Kubernetes has only small letters, digits and -", name)
 		}
@@ -112,13 +162,19 @@ func (f *launchFlags) nameLaunch(s *launch.Spec, defaultName string) (err error)
 // createLaunch writes the launch, and says what it will ask for.
 func (f *launchFlags) createLaunch(term console.Terminal, s launch.Spec, p launch.Plan, project launch.Project) error {
 	if f.Memory > 0 {
-		s.Needs.WorkerMemory = f.Memory << 10
+		s.Needs.WorkerMemory = int64(f.Memory) << 10
 	}
 	l, err := launch.Create(f.Out, s, p, project)
 	if err != nil {
 		return err
 	}
-	parts := []string{words.Count(max(len(p.Workers), s.Shards, 1), "worker") + " with " + words.Count(s.Needs.CPUs, "core")}
+	if note := l.DescribeLeftOut(project); note != "" {
+		fmt.Fprintf(term.Err, "weir: %s\n", note)
+	}
+	parts := []string{words.Count(max(len(p.Workers), s.Shards, 1), "worker")}
+	if s.Needs.CPUs > 0 {
+		parts[0] += " with " + words.Count(s.Needs.CPUs, "core")
+	}
 	if s.Needs.GPUs > 0 {
 		parts = append(parts, words.Count(s.Needs.GPUs, "GPU"))
 	}
@@ -129,7 +185,7 @@ func (f *launchFlags) createLaunch(term console.Terminal, s launch.Spec, p launc
 		parts = append(parts, "and "+words.Count(s.Nodes, "node"))
 	}
 	fmt.Fprintf(term.Out, "%s: %s\n", s.Name, strings.Join(parts, ", "))
-	l.PrintNextSteps(term.Out, display.ShellQuote)
+	l.PrintNextSteps(term.Out)
 	return nil
 }
 
@@ -158,8 +214,10 @@ type launchRunFlags struct {
 	launchFlags
 }
 
-// planRun completes the spec of a run, and packs its files.
-func (c *launchRunFlags) planRun(s *launch.Spec) (cfg config.Config, p launch.Plan, project launch.Project, err error) {
+// planRun completes the spec of a run, packs its files, and describes it.
+func (c *launchRunFlags) planRun(
+	term console.Terminal, s *launch.Spec,
+) (cfg config.Config, p launch.Plan, project launch.Project, err error) {
 	if c.Name != "" {
 		c.Set = append(c.Set, "name="+strconv.Quote(c.Name))
 	}
@@ -170,18 +228,40 @@ func (c *launchRunFlags) planRun(s *launch.Spec) (cfg config.Config, p launch.Pl
 		return cfg, p, project, err
 	}
 	prefix := s.Name + "-" // a process has the name of its pod
-	if s.Kind == launch.SlurmRun {
+	if s.Kind != launch.KubernetesRun {
 		prefix = ""
 	}
-	if p, err = launch.NewPlan(prefix, s.Nodes, c.Workers, cfg.Clients.Count); err != nil {
+	if p, err = launch.NewPlan(prefix, s.Nodes, c.Workers, cfg.Clients.CountExpected()); err == nil {
+		err = p.Check(cfg)
+	}
+	if err != nil {
 		return cfg, p, project, err
 	}
 	s.IsPrivate, s.NodesReadData = cfg.Privacy.Enabled(), cfg.Evaluate.By == "node"
 	if s.Needs, err = c.estimateNeeds(cfg, c.Workers, c.launchFlags); err != nil {
 		return cfg, p, project, err
 	}
-	project, err = launch.PackRun(c.Config, cfg, s.Kind == launch.SlurmRun, isKeyOrResult)
-	return cfg, p, project, err
+	s.HasOwnData = s.Kind == launch.SSHRun && cfg.Clients.OwnData
+	isExcluded := func(root, path string) bool { return isKeyOrResult(root, path) || s.HasOwnData && isTableFile(path) }
+	if project, err = launch.PackRun(c.Config, cfg, *s, isExcluded); err != nil {
+		return cfg, p, project, err
+	}
+	if describeLaunchedRun(term, cfg); project.Warning != "" {
+		fmt.Fprintf(term.Err, "weir: warning: %s\n", project.Warning)
+	}
+	// Results may depend on the threads, so they are a key of the config, and follow from no flag.
+	if t, _ := cfg.Problem.Config.(program.Config); s.Needs.AssignsDevices && t.Threads+t.Processes == 0 && c.CPUs >= 2*c.GPUs {
+		fmt.Fprintf(term.Err, "weir: each trainer has one thread; to use all cores, add --set problem.threads=%d\n", c.CPUs/c.GPUs)
+	}
+	return cfg, p, project, nil
+}
+
+// describeLaunchedRun prints what weir sim says of a config before it trains.
+func describeLaunchedRun(term console.Terminal, cfg config.Config) {
+	printWarnings(term, cfg)
+	progress := display.NewProgress(term.Err, cfg, false)
+	progress.PrintMethods(cfg)
+	progress.PrintChoices(cfg.DescribeRun().Choices)
 }
 
 type launchKubernetesCmd struct {
@@ -197,11 +277,10 @@ func (c *launchKubernetesCmd) Run(term console.Terminal) error {
 		return err
 	}
 	s.Nodes = c.Nodes
-	cfg, plan, project, err := c.planRun(&s)
+	cfg, plan, project, err := c.planRun(term, &s)
 	if err != nil {
 		return err
 	}
-	printWarnings(term, cfg)
 	c.warnOfImageNeeds(term, cfg)
 	return c.createLaunch(term, s, plan, project)
 }
@@ -209,6 +288,7 @@ func (c *launchKubernetesCmd) Run(term console.Terminal) error {
 type launchSlurmCmd struct {
 	launchRunFlags
 	dataFlag
+	shellFlags
 	Nodes  int      `default:"1" placeholder:"N" help:"Number of coordinator nodes (default: 1, since Slurm ends a job that loses a machine)."`
 	Sbatch []string `sep:"none" placeholder:"OPTION" help:"An option for the job, such as --sbatch=--time=4:00:00. May be repeated."`
 }
@@ -225,45 +305,17 @@ func (c *launchSlurmCmd) Run(term console.Terminal) error {
 		return err
 	}
 	s := launch.Spec{Kind: launch.SlurmRun, Nodes: c.Nodes, Data: data, SbatchOptions: c.Sbatch}
-	cfg, plan, project, err := c.planRun(&s)
+	if s.Environment, err = c.newEnvironment(); err != nil {
+		return err
+	}
+	_, plan, project, err := c.planRun(term, &s)
 	if err != nil {
 		return err
 	}
-	printWarnings(term, cfg)
 	if c.Parameters == 0 { // Slurm enforces the request, so an assumption could kill the job
 		s.Needs.WorkerMemory = 0
 	}
 	return c.createLaunch(term, s, plan, project)
-}
-
-type launchSSHCmd struct {
-	Config   string   `arg:"" builtin:"" help:"The config of the run, a YAML file."`
-	Machines []string `arg:"" help:"An ssh destination for each worker, such as ada@10.0.0.1. The first ones run the nodes too."`
-	Set      []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key. May be repeated."`
-	Nodes    int      `placeholder:"N" help:"Number of coordinator nodes (default: 3, or 1 with fewer machines)."`
-	Out      string   `default:"." placeholder:"DIR" help:"Folder for cluster.yaml, hosts and keys (default: the current one)."`
-}
-
-// Run writes the files that scripts/cluster reads.
-func (c *launchSSHCmd) Run(term console.Terminal) error {
-	cfg, err := config.Load(c.Config, c.Set)
-	if err != nil {
-		return err
-	}
-	printWarnings(term, cfg)
-	if c.Nodes == 0 {
-		if c.Nodes = 1; len(c.Machines) >= 3 {
-			c.Nodes = 3
-		}
-	}
-	plan, err := launch.NewPlan("", c.Nodes, len(c.Machines), cfg.Clients.Count)
-	if err == nil {
-		err = launch.WriteSSHFiles(c.Out, plan, c.Machines)
-	}
-	if err == nil {
-		_, err = fmt.Fprintf(term.Out, "wrote cluster.yaml, hosts and keys in %s\nnext, there: scripts/cluster start --config CONFIG\n", c.Out)
-	}
-	return err
 }
 
 type launchSweepCmd struct {

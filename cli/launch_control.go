@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 
 	"weir/cli/console"
-	"weir/cli/internal/display"
 	"weir/cli/internal/launch"
 	"weir/cli/internal/runfolder"
+	"weir/coordinator/web"
 	"weir/internal/words"
 	"weir/record"
 )
@@ -30,6 +30,41 @@ func (a launchArg) withBackend(term console.Terminal, use func(*launch.Launch, l
 	return use(l, l.NewBackend(term))
 }
 
+// changeLaunch is withBackend for a command that no other may run beside.
+func (a launchArg) changeLaunch(ctx context.Context, term console.Terminal, use func(*launch.Launch, launch.Backend) error) error {
+	return a.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
+		return l.WithLock(ctx, term, func() error { return use(l, b) })
+	})
+}
+
+type launchStartCmd struct{ launchArg }
+
+// Run submits a launch, or continues it.
+func (c *launchStartCmd) Run(ctx context.Context, term console.Terminal) error {
+	return c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
+		if err := b.Start(ctx); err != nil {
+			return err
+		}
+		if fmt.Fprintf(term.Out, "%s is started\n", l.Name); l.Kind != launch.KubernetesSite {
+			fmt.Fprintf(term.Out, "next: %s\n", l.FormatCommand("wait"))
+		}
+		return nil
+	})
+}
+
+type launchPauseCmd struct{ launchArg }
+
+// Run stops the workers, and keeps all state.
+func (c *launchPauseCmd) Run(ctx context.Context, term console.Terminal) error {
+	return c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
+		err := b.Pause(ctx)
+		if err == nil {
+			_, err = fmt.Fprintf(term.Out, "%s is paused: continue with %s\n", l.Name, l.FormatCommand("start"))
+		}
+		return err
+	})
+}
+
 type launchFetchCmd struct {
 	launchArg
 	Out string `placeholder:"DIR" help:"Folder for the results (default: that of the last fetch, or runs/NAME-N)."`
@@ -38,7 +73,13 @@ type launchFetchCmd struct {
 // Run fetches the results so far.
 func (c *launchFetchCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
-		_, err := c.fetchResults(ctx, term, l, b, launch.Running)
+		state, err := b.Observe(ctx)
+		if err != nil && l.Kind == launch.SlurmRun && ctx.Err() == nil { // its files need no answer from the cluster
+			state, err = launch.State{}, nil
+		}
+		if err == nil {
+			_, err = c.fetchResults(ctx, term, l, b, state.Stage)
+		}
 		return err
 	})
 }
@@ -47,35 +88,45 @@ func (c *launchFetchCmd) Run(ctx context.Context, term console.Terminal) error {
 func (c *launchFetchCmd) fetchResults(
 	ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend, stage launch.Stage,
 ) (out string, err error) {
+	err = l.WithFetchLock(ctx, term, func() error {
+		out, err = c.fetchResultsLocked(ctx, term, l, b, stage)
+		return err
+	})
+	return out, err
+}
+
+func (c *launchFetchCmd) fetchResultsLocked(
+	ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend, stage launch.Stage,
+) (out string, err error) {
 	if out = cmp.Or(c.Out, l.ReadResults().Dir); out == "" {
 		if out, err = runfolder.NextRunFolder(runfolder.DefaultParent, l.Name); err != nil {
 			return "", err
 		}
 	}
-	if entries, _ := os.ReadDir(out); len(entries) > 0 && !isSameFolder(out, l.ReadResults().Dir) { // a new folder cannot be read
+	if entries, _ := os.ReadDir(out); len(entries) > 0 && !launch.IsSameFile(out, l.ReadResults().Dir) { // a new folder has none
 		return "", console.Usagef("--out %s: is not empty: choose another", out)
 	}
 	incoming := filepath.Join(out, incomingFolder)
 	if err := os.RemoveAll(incoming); err != nil {
 		return "", err
 	}
+	var missing *launch.MissingResults
 	if l.Kind == launch.KubernetesSweep {
 		if err = b.Fetch(ctx, out, stage); err == nil {
 			fmt.Fprintf(term.Err, "weir: the sweep is in %s\n", out)
 		}
 	} else if err = b.Fetch(ctx, incoming, stage); runfolder.PathExists(incoming, "") && ctx.Err() == nil {
+		if errors.As(err, &missing) {
+			fmt.Fprintf(term.Err, "weir: warning: some results are missing; repeat this command when their machines answer:\n%v\n", err)
+			err = nil
+		}
 		err = cmp.Or(err, (&nodesCollectCmd{Dir: out}).Run(term)) // after an error, the logs may still explain it
 	}
 	if runfolder.PathExists(out, "") {
-		err = errors.Join(err, l.RecordResults(launch.Results{Dir: out, IsFinal: err == nil && stage != launch.Running}))
+		isFinal := err == nil && missing == nil && ctx.Err() == nil && stage != launch.Running
+		err = errors.Join(err, l.RecordResults(launch.Results{Dir: out, IsFinal: isFinal, HasSavedFiles: true}))
 	}
 	return out, err
-}
-
-func isSameFolder(a, b string) bool {
-	first, err := os.Stat(a)
-	second, secondErr := os.Stat(b)
-	return err == nil && secondErr == nil && os.SameFile(first, second)
 }
 
 // reportOutcome fetches the results of a launch whose wait has ended with outcome, and returns why the
@@ -90,7 +141,7 @@ func (c *launchFetchCmd) reportOutcome(
 		return outcome
 	}
 	out, err := c.fetchResults(ctx, term, l, b, stage)
-	if err != nil || l.Kind == launch.KubernetesSweep {
+	if launch.PrintTrainerErrors(term.Err, out); err != nil || l.Kind == launch.KubernetesSweep {
 		return errors.Join(outcome, err)
 	}
 	loaded, err := record.Open(out)
@@ -109,34 +160,57 @@ type launchWaitCmd struct{ launchFetchCmd }
 
 // Run waits for the end of a run or a sweep, and fetches its results.
 func (c *launchWaitCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error { return c.reportOutcome(ctx, term, l, b, b.Wait(ctx)) })
+	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
+		return c.reportOutcome(ctx, term, l, b, l.Wait(ctx, term, b, formatLaunchProgress))
+	})
 }
 
 type launchStatusCmd struct{ launchArg }
 
 // Run shows what weir status shows.
 func (c *launchStatusCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.withBackend(term, func(_ *launch.Launch, b launch.Backend) error { return b.RunOperatorCommand(ctx, launch.ShowStatus) })
+	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
+		status, err := launchWatcher{l, b}.NewestStatus(ctx)
+		if err != nil {
+			return err
+		}
+		return printStatus(term.Out, status, web.ClientQuery{Page: 1})
+	})
 }
 
 type launchStopCmd struct{ launchArg }
 
 // Run ends the run, as weir nodes stop does.
 func (c *launchStopCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.withBackend(term, func(_ *launch.Launch, b launch.Backend) error { return b.RunOperatorCommand(ctx, launch.StopRun) })
+	return c.withBackend(term, func(_ *launch.Launch, b launch.Backend) error { return b.StopRun(ctx) })
 }
 
 type launchScaleCmd struct {
 	launchArg
-	Workers int `required:"" placeholder:"N" help:"The new number of workers."`
+	Workers int      `placeholder:"N" help:"The new number of workers."`
+	Add     []string `placeholder:"DESTINATION" help:"Over ssh, add a worker on this machine. May be repeated."`
+	Remove  []string `placeholder:"WORKER" help:"Over ssh, remove this worker, or the one on this machine. May be repeated."`
+	Force   bool     `help:"Over ssh, remove a worker whose machine is lost. Its clients continue without their state."`
 }
 
-// Run changes the number of workers.
+// Run changes the workers.
 func (c *launchScaleCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
-		err := b.Scale(ctx, c.Workers)
+	return c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
+		workers, namesMachines := c.Workers, len(c.Add)+len(c.Remove) > 0
+		switch {
+		case l.Kind != launch.SSHRun && (namesMachines || c.Force):
+			return console.Usagef("--add, --remove and --force are for a launch over ssh: use --workers")
+		case namesMachines == (c.Workers != 0):
+			return console.Usagef("give either --workers with at least 1, or over ssh --add and --remove")
+		case namesMachines:
+			workers = len(l.Plan.Workers) + len(c.Add) - len(c.Remove)
+		}
+		if err := l.Plan.CheckWorkerCount(workers); err != nil && l.Nodes > 0 {
+			return err
+		}
+		err := b.Scale(ctx, launch.Resize{Workers: c.Workers, Add: c.Add, Remove: c.Remove, IsForced: c.Force})
 		if err == nil {
-			_, err = fmt.Fprintf(term.Out, "%s has %s\n", l.Name, words.Count(c.Workers, "worker"))
+			_, err = fmt.Fprintf(term.Out, "%s has %s\n", l.Name, words.Count(workers, "worker"))
 		}
 		return err
 	})
@@ -144,27 +218,55 @@ func (c *launchScaleCmd) Run(ctx context.Context, term console.Terminal) error {
 
 type launchDeleteCmd struct {
 	launchArg
-	Force bool `help:"Also delete results that were not fetched, or a site's identity and privacy accounts."`
+	Force bool `help:"Also delete results that were not fetched, or a site's identity and privacy accounts, and skip what does not answer."`
 }
 
-// Run removes a launch, unless that would lose a model.
+// Run removes a launch, unless that would lose a result.
 func (c *launchDeleteCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
-		hasState, err := b.HasState(ctx)
-		if err != nil {
-			return err
+	err := c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
+		if !c.Force {
+			if err := checkNothingIsLost(ctx, l, b); err != nil {
+				return err
+			}
 		}
-		if dir := display.ShellQuote(c.Dir); hasState && !c.Force && l.Kind == launch.KubernetesSite {
-			return console.Usagef("%s would lose its identity and its privacy accounts: add --force", l.Name)
-		} else if hasState && !c.Force && !hasFetchedAll(l) {
-			return console.Usagef("%s may have results that were not fetched: use weir launch wait %s, or add --force", l.Name, dir)
-		}
-		if err := b.Delete(ctx); err != nil {
-			return err
-		}
-		fmt.Fprintf(term.Out, "%s is deleted\n", c.Dir)
-		return os.RemoveAll(c.Dir)
+		return b.Delete(ctx, c.Force)
 	})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(term.Out, "%s is deleted\n", c.Dir)
+	return os.RemoveAll(c.Dir)
+}
+
+func checkNothingIsLost(ctx context.Context, l *launch.Launch, b launch.Backend) error {
+	results := l.ReadResults().Dir
+	for dir := results; dir != filepath.Dir(dir) && results != ""; dir = filepath.Dir(dir) {
+		if launch.IsSameFile(dir, l.Dir) {
+			return console.Usagef("the results are inside the launch's folder: use %s --out DIR, or add --force", l.FormatCommand("fetch"))
+		}
+	}
+	switch hasState, err := b.HasState(ctx); {
+	case err != nil:
+		return fmt.Errorf("%w\nif %s was never started, --force removes its folder", err, l.Name)
+	case !hasState:
+		return nil
+	case l.Kind == launch.KubernetesSite:
+		return console.Usagef("%s would lose its identity and its privacy accounts: add --force", l.Name)
+	case !hasFetchedAll(l) || hasContinued(ctx, l, b):
+		return console.Usagef("%s may have results that were not fetched: use %s, or add --force", l.Name, l.FormatCommand("wait"))
+	case launch.HasWithheldFiles(results):
+		return console.Usagef("the trainers of %s have saved files, which a private run does not fetch: copy them, and add --force", l.Name)
+	}
+	return nil
+}
+
+// hasContinued reports whether a run that was fetched before its end has trained since, or still may.
+func hasContinued(ctx context.Context, l *launch.Launch, b launch.Backend) bool {
+	if loaded, err := record.Open(l.ReadResults().Dir); err != nil || hasEnded(loaded.Summary) {
+		return false
+	}
+	s, err := b.Observe(ctx)
+	return err == nil && (s.Stage != launch.Failed || s.Status != nil && s.Status.Version > 0)
 }
 
 // hasFetchedAll reports whether a launch has nothing that this machine lacks: its run has ended, or
@@ -175,8 +277,8 @@ func hasFetchedAll(l *launch.Launch) bool {
 		return false
 	}
 	if l.Kind == launch.KubernetesSweep {
-		return true // its runs are fetched even if a shard has failed
+		return runfolder.PathExists(results.Dir, "") // its runs are fetched even if a shard has failed
 	}
 	loaded, err := record.Open(results.Dir)
-	return err == nil && (hasEnded(loaded.Summary) || loaded.Summary.Versions == 0)
+	return err == nil && results.HasSavedFiles && (hasEnded(loaded.Summary) || loaded.Summary.Versions == 0)
 }

@@ -10,6 +10,7 @@ import (
 	"weir/cli/console"
 	"weir/cli/internal/launch"
 	"weir/config"
+	"weir/internal/build"
 )
 
 // launchStepCmd has the commands that pods, Slurm jobs and scripts/cluster call. Archives go to stdout.
@@ -24,7 +25,47 @@ type launchStepCmd struct {
 	Place    stepPlaceCmd    `cmd:""`
 	Task     stepTaskCmd     `cmd:""`
 	End      stepEndCmd      `cmd:""`
-	Reassign stepReassignCmd `cmd:""`
+	Reassign stepReassignCmd `cmd:""` // for the scripts/cluster of release 0.5.0
+	Cluster  stepClusterCmd  `cmd:""`
+	Install  stepInstallCmd  `cmd:""`
+	Await    stepAwaitCmd    `cmd:""`
+	Reach    stepReachCmd    `cmd:""`
+	Build    stepBuildCmd    `cmd:""`
+}
+
+type stepInstallCmd struct {
+	Dir string `arg:""`
+}
+
+// Run unpacks the project on stdin.
+func (c *stepInstallCmd) Run() error { return launch.ReceiveProject(os.Stdin, c.Dir) }
+
+type stepAwaitCmd struct {
+	Dir string `arg:""`
+}
+
+// Run holds a pod back until it has a project that was too large for its manifests.
+func (c *stepAwaitCmd) Run(ctx context.Context, term console.Terminal) error {
+	fmt.Fprintln(term.Err, "waiting for weir launch start or wait to upload the project")
+	return launch.AwaitProject(ctx, c.Dir)
+}
+
+type stepReachCmd struct {
+	Cluster string `arg:""`
+	Wait    time.Duration
+}
+
+// Run fails unless this machine can connect to a node.
+func (c *stepReachCmd) Run(ctx context.Context) error {
+	return launch.AwaitNodes(ctx, c.Cluster, c.Wait)
+}
+
+type stepBuildCmd struct{}
+
+// Run prints what equal builds for different systems have in common.
+func (stepBuildCmd) Run(term console.Terminal) error {
+	_, err := fmt.Fprintln(term.Out, build.Version())
+	return err
 }
 
 type stepUnpackCmd struct {
@@ -106,15 +147,15 @@ func (a launchArg) withSlurmTask(use func(*launch.Launch, launch.SlurmTask) erro
 type stepProbeCmd struct{ launchArg }
 
 // Run prints the addresses of this task's nodes.
-func (c *stepProbeCmd) Run(term console.Terminal) error {
-	return c.withSlurmTask(func(l *launch.Launch, t launch.SlurmTask) error { return l.ProbeMachine(term.Out, t) })
+func (c *stepProbeCmd) Run(ctx context.Context, term console.Terminal) error {
+	return c.withSlurmTask(func(l *launch.Launch, t launch.SlurmTask) error { return l.ProbeMachine(ctx, term.Out, t) })
 }
 
 type stepPlaceCmd struct{ launchArg }
 
 // Run writes a job's cluster file for the addresses on stdin.
-func (c *stepPlaceCmd) Run(term console.Terminal) error {
-	return c.withBackend(term, func(l *launch.Launch, _ launch.Backend) error { return l.PlaceNodes(os.Stdin) })
+func (c *stepPlaceCmd) Run(ctx context.Context, term console.Terminal) error {
+	return c.withBackend(term, func(l *launch.Launch, _ launch.Backend) error { return l.PlaceNodes(ctx, os.Stdin) })
 }
 
 type stepTaskCmd struct{ launchArg }

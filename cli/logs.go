@@ -18,11 +18,11 @@ import (
 )
 
 type logsCmd struct {
-	Dir     string   `arg:"" name:"run" help:"Folder of a run of weir up or scripts/cluster collect, or the address of a submitted run, such as team:17."`
+	Dir     string   `arg:"" name:"run" help:"Folder of a launch, or of a run of weir up or scripts/cluster collect, or the address of a submitted run, such as team:17."`
 	Members []string `arg:"" optional:"" name:"member" help:"Show only these nodes and workers, such as node-1 worker-2."`
 	Follow  bool     `short:"f" help:"Keep printing new lines until the run finishes."`
 
-	isServiceRun bool // the run belongs to a service, so its logs may appear later
+	isMirrored bool // the run belongs to a service or a launch, so its logs may appear later
 }
 
 func (logsCmd) Help() string {
@@ -31,6 +31,7 @@ func (logsCmd) Help() string {
 Examples:
 
   weir logs runs/quickstart-1
+  weir logs launches/train
   weir logs runs/quickstart-1 node-1 node-2 --follow`
 }
 
@@ -53,7 +54,17 @@ func (c *logsCmd) Run(ctx context.Context, term console.Terminal) error {
 		}
 		defer os.RemoveAll(c.Dir) //nolint:errcheck // in the system's temporary folder
 		m := remote.NewLogMirror(f, c.Dir)
-		c.isServiceRun, works = true, func() (bool, error) { return m.Update(ctx) }
+		c.isMirrored, works = true, func() (bool, error) { return m.Update(ctx) }
+	} else if isLaunchFolder(c.Dir) {
+		w, err := newLaunchWatcher(c.Dir, term)
+		if err != nil {
+			return err
+		}
+		if c.Dir, err = os.MkdirTemp("", "weir-logs-"); err != nil {
+			return err
+		}
+		defer os.RemoveAll(c.Dir) //nolint:errcheck // in the system's temporary folder
+		c.isMirrored, works = true, w.mirrorLogs(ctx, term, c.Dir)
 	}
 	var logs []*processLog
 	defer func() {
@@ -100,11 +111,11 @@ func (c *logsCmd) openNewLogs(logs []*processLog) ([]*processLog, error) {
 	for _, path := range paths {
 		names = append(names, strings.TrimSuffix(filepath.Base(path), ".log"))
 	}
-	if len(paths) == 0 && !c.isServiceRun {
+	if len(paths) == 0 && !c.isMirrored {
 		return logs, console.Usagef("%s: has no logs: only runs of weir up have", c.Dir)
 	}
 	for _, m := range c.Members {
-		if !slices.Contains(names, m) && !(c.isServiceRun && c.Follow) {
+		if !slices.Contains(names, m) && !(c.isMirrored && c.Follow) {
 			return logs, console.Usagef("%s: must be one of %s", m, strings.Join(names, ", "))
 		}
 	}

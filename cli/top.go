@@ -29,6 +29,7 @@ stdout is not a terminal, the state is printed once.
 Examples:
 
   weir top runs/quickstart-1
+  weir top launches/train
   weir top --at https://10.0.0.1:8080 --at https://10.0.0.2:8080 --keys keys/operator`
 }
 
@@ -38,7 +39,7 @@ func (c *topCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	asker, first, _, err := c.connect(ctx)
+	asker, first, err := c.openSource(ctx, term)
 	if err != nil {
 		return err
 	}
@@ -55,13 +56,33 @@ func (c *topCmd) Run(ctx context.Context, term console.Terminal) error {
 	return err
 }
 
+// statusSource is a cluster's nodes, or a launch.
+type statusSource interface {
+	NewestStatus(ctx context.Context) (web.Status, error)
+	Close()
+}
+
+// openSource returns what the flags select, and its current status.
+func (c *topCmd) openSource(ctx context.Context, term console.Terminal) (statusSource, web.Status, error) {
+	if !isLaunchFolder(c.Folder) || len(c.At) > 0 {
+		client, status, _, err := c.connect(ctx)
+		return client, status, err
+	}
+	w, err := newLaunchWatcher(c.Folder, term)
+	if err != nil {
+		return nil, web.Status{}, err
+	}
+	status, err := w.NewestStatus(ctx)
+	return w, status, err
+}
+
 // topRefreshInterval is the time between two queries of the cluster.
 const topRefreshInterval = time.Second
 
 // topScreen is the state of weir top's screen. One goroutine updates and draws it.
 type topScreen struct {
 	ctx            context.Context //nolint:containedctx // Bubble Tea's callbacks take no context
-	client         *web.StatusClient
+	client         statusSource
 	filter         web.ClientQuery
 	status         web.Status // holds only the clients that pass the filter
 	err            error      // error of the last query; if set, status is stale

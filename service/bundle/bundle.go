@@ -28,7 +28,7 @@ type Bundle struct {
 	Files           []File
 	config          []byte
 	referencedFiles []referencedFile
-	// LeftOut names the files and folders that PrepareForSites has excluded.
+	// LeftOut names the files and folders that are not copied for other machines.
 	LeftOut []string
 }
 
@@ -48,6 +48,7 @@ type File struct {
 	Name       string // slash-separated path relative to FilesFolder
 	Size       int64
 	Link       bool
+	isFolder   bool   // an empty folder
 	sourcePath string // path on the submitting machine
 }
 
@@ -91,6 +92,9 @@ func (f File) write(out *tar.Writer) error {
 	name := path.Join(FilesFolder, f.Name)
 	if f.Link {
 		return out.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: f.sourcePath})
+	}
+	if f.isFolder {
+		return out.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name, Mode: 0o755})
 	}
 	in, err := os.Open(f.sourcePath)
 	if err != nil {

@@ -29,7 +29,7 @@ func Pack(file string, cfg config.Config) (Bundle, error) { return PackWithModel
 // PackWithModel is Pack. If model is not empty, that file is added as the run's problem.start,
 // wherever it lies: models are usually in folders that are not sent.
 func PackWithModel(file string, cfg config.Config, model string) (Bundle, error) {
-	b, root, err := listContents(file, cfg, model)
+	b, root, err := listContents(file, cfg, model, filepath.Join(FilesFolder, resumeModelPath))
 	if err != nil {
 		return b, err
 	}
@@ -46,36 +46,17 @@ func PackWithModel(file string, cfg config.Config, model string) (Bundle, error)
 
 // PackExcept is Pack without the files for which isExcluded is true, unless the config names them.
 func PackExcept(file string, cfg config.Config, isExcluded func(path string) bool) (Bundle, error) {
-	b, root, err := listContents(file, cfg, "")
+	b, root, err := listContents(file, cfg, "", "")
 	if err != nil {
 		return b, err
 	}
-	b.Files = slices.DeleteFunc(b.Files, func(f File) bool {
-		isNamed := slices.ContainsFunc(b.referencedFiles, func(r referencedFile) bool { return r.name == f.Name })
-		return !isNamed && isExcluded(f.sourcePath)
-	})
+	b.dropExcluded(isExcluded)
 	return b, checkSizeLimits(root, b.Files)
 }
 
-// ListFilesForSites returns the absolute paths of the files that other machines get with a config,
-// except those for which isExcluded is true.
-func ListFilesForSites(file string, cfg config.Config, isExcluded func(path string) bool) (paths []string, err error) {
-	b, root, err := listContents(file, cfg, "")
-	if err != nil {
-		return nil, err
-	}
-	b.Files = slices.DeleteFunc(b.Files, func(f File) bool { return f.Link || isExcluded(f.sourcePath) })
-	if err := cmp.Or(b.PrepareForSites(file), checkSizeLimits(root, b.Files)); err != nil {
-		return nil, err
-	}
-	for _, f := range b.Files {
-		paths = append(paths, f.sourcePath)
-	}
-	return paths, nil
-}
-
 // listContents returns the bundle of a config, of any size, and the folder that its files are in.
-func listContents(file string, cfg config.Config, model string) (b Bundle, root string, err error) {
+// If model is its problem.start, the config names modelName instead.
+func listContents(file string, cfg config.Config, model, modelName string) (b Bundle, root string, err error) {
 	if root, err = filepath.Abs(filepath.Dir(file)); err != nil {
 		return b, "", err
 	}
@@ -103,7 +84,7 @@ func listContents(file string, cfg config.Config, model string) (b Bundle, root 
 	}
 	rewritePaths(&cfg, func(key, path string) string {
 		if key == "problem.start" && path == model && model != "" {
-			return filepath.Join(FilesFolder, resumeModelPath)
+			return modelName
 		}
 		if name, is := includeIfInside(path); is {
 			b.referencedFiles = append(b.referencedFiles, referencedFile{key, filepath.ToSlash(name)})
@@ -154,6 +135,13 @@ func selectFiles(root string, wanted []string) ([]File, error) {
 		})
 		if err != nil {
 			return nil, err
+		}
+	}
+	for name := range chosen { // a link to a folder already leads to the files in it
+		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
+			if chosen[dir].Link {
+				delete(chosen, name)
+			}
 		}
 	}
 	return slices.SortedFunc(maps.Values(chosen), func(a, b File) int { return strings.Compare(a.Name, b.Name) }), nil

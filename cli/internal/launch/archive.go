@@ -16,10 +16,15 @@ import (
 
 // writeArchive writes a tar archive of files, which maps each name to its path. Equal files give
 // equal bytes.
-func writeArchive(w io.Writer, files map[string]string) error {
+func writeArchive(w io.Writer, files map[string]string) error { return writeFiles(w, files, false) }
+
+// writeResultFiles is writeArchive for the files of a running process, which removes temporary ones.
+func writeResultFiles(w io.Writer, files map[string]string) error { return writeFiles(w, files, true) }
+
+func writeFiles(w io.Writer, files map[string]string, mayVanish bool) error {
 	archive := tar.NewWriter(w)
 	for _, name := range listSortedKeys(files) {
-		if err := addFile(archive, name, files[name]); err != nil {
+		if err := addFile(archive, name, files[name]); err != nil && (!mayVanish || !errors.Is(err, fs.ErrNotExist)) {
 			return err
 		}
 	}
@@ -33,6 +38,9 @@ func addFile(archive *tar.Writer, name, path string) error {
 	}
 	defer f.Close()
 	info, err := f.Stat()
+	if err == nil && info.IsDir() {
+		return archive.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name, Mode: 0o755})
+	}
 	if err == nil {
 		err = archive.WriteHeader(&tar.Header{Name: name, Mode: int64(info.Mode().Perm()), Size: info.Size()})
 	}
@@ -60,9 +68,12 @@ func addTree(files map[string]string, prefix, dir string, isWanted func(name str
 	})
 }
 
-// ExtractArchive extracts the regular files of a tar archive into dir. Each replaces its namesake
-// atomically.
-func ExtractArchive(r io.Reader, dir string) error {
+// ExtractArchive extracts the folders and regular files of a tar archive into dir. Each file replaces
+// its namesake atomically.
+func ExtractArchive(r io.Reader, dir string) error { return extractEntries(r, dir, false) }
+
+// extractEntries allows links only in an archive that this process has written.
+func extractEntries(r io.Reader, dir string, allowsLinks bool) error {
 	for archive := tar.NewReader(r); ; {
 		h, err := archive.Next()
 		switch {
@@ -71,24 +82,40 @@ func ExtractArchive(r io.Reader, dir string) error {
 			return err
 		case err != nil:
 			return err
-		case h.Typeflag != tar.TypeReg || !filepath.IsLocal(h.Name):
+		case h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeDir && (h.Typeflag != tar.TypeSymlink || !allowsLinks), !filepath.IsLocal(h.Name):
 			return fmt.Errorf("archive entry %q has a path or file type that is not allowed", h.Name)
 		}
-		to := filepath.Join(dir, h.Name)
-		if err := os.MkdirAll(filepath.Dir(to), 0o777); err != nil {
-			return err
-		}
-		err = atomicfile.Write(to, func(w io.Writer) error {
-			_, err := io.Copy(w, archive)
-			return err
-		})
-		if err == nil && h.Mode&0o100 != 0 {
-			err = os.Chmod(to, 0o755)
-		}
-		if err != nil {
+		if err := extractEntry(archive, h, filepath.Join(dir, h.Name)); err != nil {
 			return err
 		}
 	}
+}
+
+func extractEntry(content io.Reader, h *tar.Header, to string) error {
+	if err := os.MkdirAll(filepath.Dir(to), 0o777); err != nil {
+		return err
+	}
+	switch h.Typeflag {
+	case tar.TypeDir:
+		return os.MkdirAll(to, 0o777)
+	case tar.TypeSymlink:
+		return os.Symlink(h.Linkname, to)
+	}
+	err := atomicfile.Write(to, func(w io.Writer) error {
+		_, err := io.Copy(w, content)
+		return err
+	})
+	if err == nil && h.Mode&0o100 != 0 {
+		err = os.Chmod(to, 0o755)
+	}
+	return err
+}
+
+// IsSameFile reports whether two paths lead to one file or folder.
+func IsSameFile(a, b string) bool {
+	first, err := os.Stat(a)
+	second, secondErr := os.Stat(b)
+	return err == nil && secondErr == nil && os.SameFile(first, second)
 }
 
 // pipeData passes what write writes to read, and returns the error that came first.
@@ -107,5 +134,8 @@ func pipeData(write func(io.Writer) error, read func(io.Reader) error) error {
 	default:
 	}
 	r.CloseWithError(err)
-	return cmp.Or(err, <-written)
+	if writeErr := <-written; err == nil && !errors.Is(writeErr, io.ErrClosedPipe) { // a reader may need no more
+		return writeErr
+	}
+	return err
 }

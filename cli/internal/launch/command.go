@@ -13,17 +13,21 @@ import (
 	"weir/cli/console"
 )
 
-// runProgram runs kubectl or a command of Slurm. Its error has what the program has said.
+// runProgram runs ssh, kubectl or a command of Slurm. Its error has what the program has said.
 func runProgram(ctx context.Context, in io.Reader, out io.Writer, name string, args ...string) error {
+	return runProgramWithEnv(ctx, nil, in, out, name, args...)
+}
+
+func runProgramWithEnv(ctx context.Context, env []string, in io.Reader, out io.Writer, name string, args ...string) error {
 	var said bytes.Buffer
 	c := exec.CommandContext(ctx, name, args...)
-	c.Stdin, c.Stdout, c.Stderr, c.WaitDelay = in, out, &said, time.Second
+	c.Env, c.Stdin, c.Stdout, c.Stderr, c.WaitDelay = env, in, out, &said, time.Second
 	switch err := c.Run(); {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, exec.ErrNotFound):
 		return console.Usagef("%s is not installed, or not on the PATH", name)
-	case err != nil:
+	case err != nil && !errors.Is(err, exec.ErrWaitDelay): // a shared connection of ssh keeps the output open
 		return fmt.Errorf("%s: %w: %s", name, err, takeLastLines(said.String()))
 	}
 	return nil
@@ -46,16 +50,16 @@ func (e unreachableError) Unwrap() error { return e.error }
 // for maxSilence.
 func pollUntil(ctx context.Context, check func() (isDone bool, err error)) error {
 	var lastAnswer time.Time
-	for {
+	for began := time.Now(); ; {
 		isDone, err := check()
 		switch {
-		case errors.As(err, new(unreachableError)) && time.Since(lastAnswer) < maxSilence:
+		case !isDone && errors.As(err, new(unreachableError)) && time.Since(lastAnswer) < maxSilence:
 		case isDone || err != nil:
 			return err
 		default:
 			lastAnswer = time.Now()
 		}
-		if err := sleep(ctx, pollInterval); err != nil {
+		if err := sleep(ctx, chooseWaitInterval(began)); err != nil {
 			return err
 		}
 	}

@@ -2,7 +2,6 @@ package launch
 
 import (
 	"bytes"
-	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
@@ -14,12 +13,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"weir/cli/console"
 	"weir/cli/internal/builtin"
 	"weir/internal/atomicfile"
 	"weir/internal/json"
+	"weir/internal/words"
 )
 
 // The files of a launch's folder.
@@ -29,6 +28,8 @@ const (
 	jobFile       = "job.sbatch"
 	clusterFile   = "cluster.yaml"
 	keysFolder    = "keys"
+	operatorKeys  = "operator" // in keysFolder
+	leftOutFile   = "left-out.txt"
 	projectFile   = "project.tar.gz"
 	resultsFile   = "results.json"
 )
@@ -45,6 +46,7 @@ const (
 	KubernetesSweep Kind = "kubernetes sweep"
 	KubernetesSite  Kind = "kubernetes site"
 	SlurmRun        Kind = "slurm"
+	SSHRun          Kind = "ssh"
 )
 
 // Spec is what the user has asked for. It cannot change under one name.
@@ -59,18 +61,26 @@ type Spec struct {
 	IsPrivate bool
 	// NodesReadData is set if the nodes evaluate.
 	NodesReadData bool
+	Environment
 
 	Image, Namespace    string
 	DataClaim, Download string
 	SweepArgs           []string // the arguments of weir sweep; the first is relative to the project
 	Shards              int
+	StorageClass        string `json:",omitempty"`
+	PodPatch            string `json:",omitempty"` // YAML
 
-	Data          string   // folder of the data sets under Slurm
+	Data          string   // folder of the data sets under Slurm and ssh
 	SbatchOptions []string // further lines of the job script
+
+	Machines   []Machine `json:",omitempty"` // over ssh, of the first workers and of the nodes
+	FirstPort  int       `json:",omitzero"`  // of each node; 0 keeps the default ports
+	HasOwnData bool      `json:",omitzero"`  // the clients cannot change their machines
 }
 
-// specFormat is the version of SpecFile. Release 0.5.0 wrote version 1 without a number.
-const specFormat = 1
+// specFormat is the version of the folder. Release 0.5.0 wrote version 1 without a number. Such a launch
+// may run that release's weir, so it must depend on no later step.
+const specFormat = 2
 
 var errLaterFormat = errors.New("continue with the release of weir that wrote it, or a later one")
 
@@ -83,81 +93,13 @@ type Launch struct {
 	Plan Plan
 	// MaxWorkers is the most workers that the run has had. Removed workers may still hold results.
 	MaxWorkers int
-}
+	// AddedMachines follow Machines: worker-N runs on machine N of both lists together.
+	AddedMachines []Machine `json:",omitempty"`
 
-// Backend controls a launch that has been submitted.
-type Backend interface {
-	// Wait returns when the run has ended. The error is a *Failure if it has not ended well.
-	Wait(ctx context.Context) error
-	// Fetch copies the results into dir: those of a run as scripts/cluster collect unpacks them.
-	Fetch(ctx context.Context, dir string, stage Stage) error
-	// RunOperatorCommand runs weir status or weir nodes stop where it reaches the nodes.
-	RunOperatorCommand(ctx context.Context, command OperatorCommand) error
-	// Scale changes the number of workers. Clients keep their state.
-	Scale(ctx context.Context, workers int) error
-	// HasState reports whether Delete would destroy anything that the run has stored.
-	HasState(ctx context.Context) (bool, error)
-	// Delete ends all processes, and removes their state.
-	Delete(ctx context.Context) error
-}
-
-// Stage is how far a run has come when its results are fetched.
-type Stage int
-
-// The stages.
-const (
-	Running Stage = iota
-	Failed
-	Finished
-)
-
-// OperatorCommand is a command that talks to a run's nodes.
-type OperatorCommand int
-
-// The operator's commands.
-const (
-	ShowStatus OperatorCommand = iota
-	StopRun
-)
-
-// buildArgs returns the arguments of the command, for a machine that has the run's files at these paths.
-func (c OperatorCommand) buildArgs(configPath, clusterPath, keysDir string, nodeAddresses []string) []string {
-	if c == StopRun {
-		return []string{"nodes", "stop", "--config=" + configPath, "--cluster=" + clusterPath, "--keys=" + keysDir}
-	}
-	args := []string{"status", "--keys=" + keysDir}
-	for _, address := range nodeAddresses {
-		args = append(args, "--at=https://"+address)
-	}
-	return args
-}
-
-// Failure says why a run that was started cannot finish.
-type Failure struct{ Why string }
-
-func (f *Failure) Error() string { return f.Why }
-
-// pollInterval is how often a backend asks its cluster, and maxSilence how long it tolerates no answer.
-const (
-	pollInterval = 2 * time.Second
-	maxSilence   = 2 * time.Minute
-)
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}
-
-// NewBackend returns the backend of a launch, which reports its progress to term.
-func (l *Launch) NewBackend(term console.Terminal) Backend {
-	if l.Kind == SlurmRun {
-		return &slurm{Launch: l, term: term}
-	}
-	return &kubernetes{Launch: l, term: term}
+	Trainer    string `json:",omitempty"` // the program that problem.command starts
+	StartModel string `json:",omitempty"` // the file on this machine from which problem.start was copied
+	// IsUploaded says that the project is too large for manifests, so pods wait for a command to send it.
+	IsUploaded bool `json:",omitzero"`
 }
 
 // maxNameLength leaves room for the suffixes of objects in the 63 characters of a label.
@@ -182,13 +124,17 @@ func ConvertName(run string) (string, error) {
 // holds another launch, and changes nothing in one that holds the same.
 func Create(dir string, s Spec, p Plan, project Project) (*Launch, error) {
 	s.Project, s.Source = project.digest, project.source
-	l := &Launch{Dir: dir, Format: specFormat, Spec: s, Plan: p, MaxWorkers: len(p.Workers)}
+	l := &Launch{Dir: dir, Format: specFormat, Spec: s, Plan: p, MaxWorkers: len(p.Workers), Trainer: project.trainer, StartModel: project.startModel}
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 { // a folder that cannot be read cannot be written either
 		old, err := Open(dir)
 		if errors.Is(err, errLaterFormat) {
 			return nil, err
 		} else if err != nil {
 			return nil, console.Usagef("--out %s: is neither empty nor the folder of a launch", dir)
+		}
+		if s.Kind == SSHRun && old.Kind == SSHRun && !old.hasSubmission() { // no machine has anything of it
+			l.ID = old.ID
+			return l, l.writeFiles(project)
 		}
 		if s.Kind != KubernetesSite || old.Kind != s.Kind || old.Name != s.Name { // a site keeps its state when it changes
 			if slices.Contains(project.earlierDigests, old.Project) {
@@ -221,6 +167,11 @@ func (l *Launch) writeFiles(project Project) error {
 	write := l.writeKubernetesFiles
 	if l.Kind == SlurmRun {
 		write = l.writeSlurmFiles
+	} else if l.Kind == SSHRun {
+		write = l.writeSSHFiles
+	}
+	if err := os.WriteFile(l.joinPath(leftOutFile), []byte(strings.Join(append(project.leftOut, ""), "\n")), 0o666); err != nil {
+		return err
 	}
 	if err := write(project); err != nil {
 		return err
@@ -280,29 +231,28 @@ func (l *Launch) joinPath(names ...string) string {
 	return filepath.Join(append([]string{l.Dir}, names...)...)
 }
 
-// planResize returns a copy of the launch with another number of workers.
-func (l *Launch) planResize(workers int) (*Launch, []Move, error) {
-	clients := 0
-	for _, w := range l.Plan.Workers {
-		clients += w.Clients.Len()
-	}
-	if err := checkWorkerCount(workers, clients); err != nil {
-		return nil, nil, err
-	}
+func (l *Launch) quotePath(names ...string) string { return words.ShellQuote(l.joinPath(names...)) }
+
+// planResize returns a copy of the launch with the named workers.
+func (l *Launch) planResize(names []string) (*Launch, []Move, error) {
 	resized := *l
-	next, moves, err := Reassign(l.Plan.Workers, l.Plan.listWorkerNames(workers))
-	resized.Plan.Workers, resized.MaxWorkers = next, max(l.MaxWorkers, workers)
+	next, moves, err := Reassign(l.Plan.Workers, names)
+	resized.Plan.Workers, resized.MaxWorkers = next, max(l.MaxWorkers, len(names))
 	return &resized, moves, err
 }
 
 // PrintNextSteps says how to submit the launch.
-func (l *Launch) PrintNextSteps(out io.Writer, quote func(string) string) {
-	submit := "kubectl apply -f " + quote(l.joinPath(manifestsFile))
-	if l.Kind == SlurmRun {
-		submit = "sbatch " + quote(l.joinPath(jobFile))
+func (l *Launch) PrintNextSteps(out io.Writer) {
+	switch {
+	case l.Kind == SSHRun || l.IsUploaded:
+		fmt.Fprintf(out, "next: %s\n", l.FormatCommand("start"))
+	case l.Kind == SlurmRun:
+		fmt.Fprintf(out, "next: sbatch %s\n", l.quotePath(jobFile))
+	default:
+		fmt.Fprintf(out, "next: kubectl apply -f %s\n", l.quotePath(manifestsFile))
 	}
-	if fmt.Fprintf(out, "next: %s\n", submit); l.Kind != KubernetesSite {
-		fmt.Fprintf(out, "      weir launch wait %s\n", quote(l.Dir))
+	if l.Kind != KubernetesSite {
+		fmt.Fprintf(out, "      %s\n", l.FormatCommand("wait"))
 	}
 }
 
@@ -311,6 +261,8 @@ type Results struct {
 	Dir string // empty before the first fetch
 	// IsFinal says that the run had finished or failed, and that all its files have arrived.
 	IsFinal bool
+	// HasSavedFiles is false after a fetch of release 0.5.0, which could omit the trainers' own files.
+	HasSavedFiles bool
 }
 
 // ReadResults returns what the last fetch has recorded.
@@ -331,4 +283,12 @@ func (l *Launch) RecordResults(r Results) (err error) {
 		return err
 	}
 	return atomicfile.WriteBytes(l.joinPath(resultsFile), text)
+}
+
+// reopenResults notes that the run continues, so that an earlier fetch is no longer complete.
+func (l *Launch) reopenResults() error {
+	if r := l.ReadResults(); r.IsFinal {
+		return l.RecordResults(Results{Dir: r.Dir})
+	}
+	return nil
 }

@@ -13,24 +13,22 @@ import (
 
 	"weir/cli/console"
 	"weir/config"
+	"weir/coordinator/web"
 	"weir/internal/json"
 )
 
 // kubernetes is the Backend that calls kubectl.
 type kubernetes struct {
 	*Launch
-	term console.Terminal
+	term           console.Terminal
+	copiedLogBytes map[string]int    // by the pod's UID
+	reachByPod     map[string]string // why a worker reaches no node; empty once it has reached one
 }
 
-// podStartTimeoutFlag bounds the wait for a pod, which may have to pull a large image.
-const podStartTimeoutFlag = "--timeout=15m"
-
-func (k *kubernetes) runKubectl(ctx context.Context, in io.Reader, out io.Writer, args ...string) error {
-	if k.Namespace != "" {
-		args = append([]string{"--namespace=" + k.Namespace}, args...)
-	}
-	return runProgram(ctx, in, out, "kubectl", args...)
-}
+const (
+	requestTimeoutFlag = "--request-timeout=30s"
+	podEndTimeoutFlag  = "--timeout=3m" // three times a pod's grace period
+)
 
 // runInPod runs weir in a pod.
 func (k *kubernetes) runInPod(ctx context.Context, pod string, in io.Reader, out io.Writer, args ...string) error {
@@ -55,9 +53,9 @@ func (k *kubernetes) buildSelector(role string) string {
 	return selector
 }
 
-func (k *kubernetes) listItems(ctx context.Context, kinds, selector string) (observation, error) {
+func (k *kubernetes) listItems(ctx context.Context, kinds string, filters ...string) (observation, error) {
 	var out bytes.Buffer
-	if err := k.runKubectl(ctx, nil, &out, "get", kinds, selector, "--output=json", "--request-timeout=30s"); err != nil {
+	if err := k.runKubectl(ctx, nil, &out, append([]string{"get", kinds, "--output=json", requestTimeoutFlag}, filters...)...); err != nil {
 		return nil, unreachableError{err}
 	}
 	var list struct {
@@ -70,11 +68,18 @@ func (k *kubernetes) listItems(ctx context.Context, kinds, selector string) (obs
 
 // observeLaunch returns the launch's objects, or an error if the cluster does not run it.
 func (k *kubernetes) observeLaunch(ctx context.Context) (observation, error) {
+	if err := k.locateLaunch(ctx); err != nil {
+		return nil, err
+	}
 	all, err := k.listItems(ctx, "statefulsets,jobs,pods", "--selector="+runLabel+"="+k.Name)
 	if err != nil {
 		return nil, err
 	}
-	return all.selectOwn(k.Launch)
+	own, err := all.selectOwn(k.Launch)
+	if errors.Is(err, errNotApplied) {
+		err = fmt.Errorf("%w %w", err, console.Usagef("%s in %v: start it with %s", k.Name, k.readPlace(ctx), k.FormatCommand("start")))
+	}
+	return own, err
 }
 
 // requireKind refuses a command that only other kinds of launches have.
@@ -86,142 +91,97 @@ func (k *kubernetes) requireKind(command string, kinds ...Kind) error {
 	return nil
 }
 
-// Wait implements Backend.
-func (k *kubernetes) Wait(ctx context.Context) error {
-	if err := k.requireKind("wait", KubernetesRun, KubernetesSweep); err != nil {
-		return err
+// Observe implements Backend.
+func (k *kubernetes) Observe(ctx context.Context) (s State, err error) {
+	if err := k.requireKind("wait, fetch or status", KubernetesRun, KubernetesSweep); err != nil {
+		return s, err
 	}
-	said := ""
-	return pollUntil(ctx, func() (bool, error) {
-		o, err := k.observeLaunch(ctx)
-		if err != nil {
-			return false, err
-		}
-		if why := o.findFailure(k.Nodes, time.Now()); why != "" {
-			return true, &Failure{why}
-		}
-		if why := o.explainDelay(time.Now()); why != said && why != "" {
-			said = why
-			fmt.Fprintf(k.term.Err, "weir: %s\n", why)
-		}
-		current, err := Open(k.Dir) // weir launch scale may have changed it
-		if err != nil {
-			return false, err
-		}
-		*k.Launch = *current
-		return o.isComplete(max(len(k.Plan.Workers), 1)), nil
-	})
+	o, err := k.observeLaunch(ctx)
+	if err != nil {
+		return s, err
+	}
+	s.Status = k.readStatus(ctx, o)
+	s.Notes = slices.Concat(o.explainDelays(time.Now()), k.uploadProject(ctx, o), k.checkReach(ctx, o, s.Status))
+	if why := k.explainRefusal(ctx, o); why != "" {
+		s.Notes = append(s.Notes, why)
+	}
+	hasEnded := s.Status != nil && s.Status.Stopped != "" && len(o.selectItems("Pod", "worker").selectReachable()) == 0
+	switch s.Why = o.findFailure(k.Nodes, time.Now()); {
+	case s.Why != "":
+		s.Stage = Failed
+	case hasEnded || o.isComplete(max(len(k.Plan.Workers), 1)):
+		s.Stage = Finished
+	case len(o.selectItems("Job")) == 0 && s.Status != nil:
+		s.Stage, s.Why = Failed, k.Name+" is paused: continue with "+k.FormatCommand("start")
+	}
+	return s, nil
 }
 
-// RunOperatorCommand implements Backend. The nodes' names resolve only inside the cluster.
-func (k *kubernetes) RunOperatorCommand(ctx context.Context, command OperatorCommand) error {
-	if err := k.requireKind("status or stop", KubernetesRun); err != nil {
+// readStatus asks from a node's pod, since the nodes' names resolve only inside the cluster.
+func (k *kubernetes) readStatus(ctx context.Context, o observation) *web.Status {
+	nodes := k.listNodePods()
+	for i := range nodes {
+		nodes[i].HTTP = config.DefaultHTTPPort
+	}
+	for _, p := range o.selectItems("Pod", "node").selectReachable() {
+		status := queryStatus(ctx, nodes, podOperatorKeys, func(ctx context.Context, out io.Writer, args ...string) error {
+			return k.runInPod(ctx, p.Metadata.Name, nil, out, args...)
+		})
+		if status != nil {
+			return status
+		}
+	}
+	return nil
+}
+
+// checkReach says which workers have not joined because they cannot connect to a node.
+func (k *kubernetes) checkReach(ctx context.Context, o observation, status *web.Status) (notes []string) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	for _, p := range o.selectItems("Pod", "worker").selectReachable() {
+		name := p.Metadata.Name
+		if why, isKnown := k.reachByPod[name]; isKnown && why == "" || hasJoined(status, p.Metadata.Labels["job-name"]) ||
+			time.Since(p.Metadata.Created) < 2*schedulingTimeout { // a new name takes up to 30 s to resolve
+			continue
+		}
+		if err := k.runInPod(ctx, name, nil, nil, "launch", "step", "reach", podCluster); ctx.Err() == nil {
+			k.reachByPod[name] = findUnreachable(err)
+		}
+		if why := k.reachByPod[name]; why != "" {
+			notes = append(notes, name+" "+why+": check the nodes' pods, and the namespace's network policies")
+		}
+	}
+	return notes
+}
+
+// explainRefusal returns why Kubernetes does not create a pod, as for a quota, or "".
+func (k *kubernetes) explainRefusal(ctx context.Context, o observation) string {
+	for _, owner := range o.selectOwnersWithoutPods() {
+		if time.Since(owner.Metadata.Created) < schedulingTimeout { // a quota counts ended pods for a moment
+			continue
+		}
+		events, _ := k.listItems(ctx, "events", "--field-selector=reason=FailedCreate,involvedObject.uid="+owner.Metadata.UID)
+		if len(events) > 0 {
+			return fmt.Sprintf("%s gets no pod: %s; --pod-patch sets limits and other fields", owner.Metadata.Name, events[0].Message)
+		}
+	}
+	return ""
+}
+
+// StopRun implements Backend.
+func (k *kubernetes) StopRun(ctx context.Context) error {
+	if err := k.requireKind("stop", KubernetesRun); err != nil {
 		return err
 	}
 	o, err := k.observeLaunch(ctx)
 	if err != nil {
 		return err
 	}
-	var addresses []string
-	for _, n := range k.listNodePods() {
-		addresses = append(addresses, fmt.Sprintf("%s:%d", n.Host, config.DefaultHTTPPort))
-	}
-	for _, p := range o.selectItems("Pod", "node") {
-		if p.isRunning() {
-			args := command.buildArgs(podConfig, podCluster, podOperatorKeys, addresses)
-			return k.runInPod(ctx, p.Metadata.Name, nil, k.term.Out, args...)
+	err = errors.New(cmp.Or(o.findFailure(k.Nodes, time.Now()), strings.Join(o.explainDelays(time.Now()), "\n"), "no node runs yet"))
+	for _, p := range o.selectItems("Pod", "node").selectReachable() {
+		if err = k.runInPod(ctx, p.Metadata.Name, nil, k.term.Out, buildStopArgs(podConfig, podCluster, podOperatorKeys)...); err == nil {
+			break
 		}
 	}
-	return errors.New(cmp.Or(o.findFailure(k.Nodes, time.Now()), o.explainDelay(time.Now()), "no node runs yet"))
-}
-
-// Scale implements Backend. All workers stop, because nearly all gain or lose clients. The nodes then
-// restart one by one: a worker that came before its key would be refused for good.
-func (k *kubernetes) Scale(ctx context.Context, workers int) error {
-	if err := k.requireKind("scale", KubernetesRun); err != nil {
-		return err
-	}
-	resized, moves, err := k.planResize(workers)
-	if err != nil {
-		return err
-	}
-	o, err := k.observeLaunch(ctx)
-	if err != nil {
-		return err
-	}
-	if slices.ContainsFunc(o.selectItems("Job"), func(j item) bool { return j.findCondition("Complete", "True") != nil }) {
-		return console.Usagef("%s has finished: fetch it with weir launch wait %s", k.Name, k.Dir)
-	}
-	fmt.Fprintln(k.term.Err, "weir: the workers finish their rounds, and start again; if this is interrupted, repeat the command")
-	if err := k.runKubectl(ctx, nil, nil, "delete", "jobs", k.buildSelector("worker"), "--cascade=foreground"); err != nil {
-		return err
-	}
-	if len(moves) > 0 {
-		if err := k.moveClients(ctx, moves); err != nil {
-			return err
-		}
-		if err := resized.saveLaunch(); err != nil {
-			return err
-		}
-	}
-	m, err := resized.writeManifests()
-	if err != nil {
-		return err
-	}
-	withoutJobs := slices.DeleteFunc(slices.Clone(m.objects), func(o object) bool { return o["kind"] == "Job" })
-	if err := k.applyObjects(ctx, withoutJobs); err != nil {
-		return err
-	}
-	if err := k.runKubectl(ctx, nil, nil, "rollout", "status", "statefulset/"+k.nameNodeSet(), podStartTimeoutFlag); err != nil {
-		return err
-	}
-	return k.applyObjects(ctx, m.objects)
-}
-
-// moveClients copies the files of clients between the claims of stopped workers.
-func (k *kubernetes) moveClients(ctx context.Context, moves []Move) error {
-	var workers []string
-	for _, m := range moves {
-		workers = append(workers, m.From, m.To)
-	}
-	return k.withWorkerClaims(ctx, slices.Compact(slices.Sorted(slices.Values(workers))), func() error {
-		for _, m := range moves {
-			err := pipeData(func(w io.Writer) error {
-				return k.runInPod(ctx, nameReader(m.From), nil, w, "launch", "step", "hand-over", podState, m.Clients.String())
-			}, func(r io.Reader) error {
-				return k.runInPod(ctx, nameReader(m.To), r, nil, "launch", "step", "receive", podState)
-			})
-			if err != nil {
-				return fmt.Errorf("moving clients from %s to %s: %w", m.From, m.To, err)
-			}
-		}
-		return nil
-	})
-}
-
-// HasState implements Backend.
-func (k *kubernetes) HasState(ctx context.Context) (bool, error) {
-	claims, err := k.listItems(ctx, "persistentvolumeclaims", k.buildSelector(""))
-	return len(claims) > 0, err
-}
-
-// Delete implements Backend.
-func (k *kubernetes) Delete(ctx context.Context) error {
-	// If the cluster has no other launch of this name, the remains of refused ones go too.
-	selector := "--selector=" + runLabel + "=" + k.Name
-	owners, err := k.listItems(ctx, "statefulsets,jobs", selector)
-	if err != nil {
-		return err
-	}
-	kinds := "configmaps,secrets"
-	if _, err := owners.selectOwn(k.Launch); err == nil || len(owners) == 0 {
-		kinds += ",services,poddisruptionbudgets"
-	} else {
-		selector = k.buildSelector("")
-	}
-	if err := k.runKubectl(ctx, nil, nil, "delete", "jobs,statefulsets,pods,"+kinds, selector, "--cascade=foreground"); err != nil {
-		return err
-	}
-	// Another launch's claims may hold a model that nobody has fetched.
-	return k.runKubectl(ctx, nil, nil, "delete", "persistentvolumeclaims", k.buildSelector(""))
+	return err
 }

@@ -25,13 +25,13 @@ var idleArgs = []string{"launch", "step", "idle"}
 
 func (m *manifests) addReader(owner string, p *pod) {
 	p.spec["restartPolicy"] = "Never"
-	m.add("v1", "Pod", nameReader(owner), readerRole, p.buildSpec())
+	m.objects = append(m.objects, mergeObjects(p.buildTemplate(), m.newObject("v1", "Pod", nameReader(owner), readerRole, nil)))
 }
 
 // withReaders calls use while the readers in m run.
 func (k *kubernetes) withReaders(ctx context.Context, m *manifests, use func() error) (err error) {
 	remove := func(ctx context.Context) error {
-		return k.runKubectl(ctx, nil, nil, "delete", "pods", k.buildSelector(readerRole))
+		return k.runKubectl(ctx, nil, nil, "delete", "pods", k.buildSelector(readerRole), podEndTimeoutFlag)
 	}
 	if err := errors.Join(m.err, remove(ctx)); err != nil { // an interrupted command may have left some
 		return err
@@ -44,7 +44,16 @@ func (k *kubernetes) withReaders(ctx context.Context, m *manifests, use func() e
 	if err := k.applyObjects(ctx, m.objects); err != nil {
 		return err
 	}
-	err = k.runKubectl(ctx, nil, nil, "wait", "pods", k.buildSelector(readerRole), "--for=condition=Ready", podStartTimeoutFlag)
+	// A reader that gets no machine makes only its own part of use fail.
+	notes, began := notePrinter{out: k.term.Err}, time.Now()
+	err = pollUntil(ctx, func() (bool, error) {
+		readers, err := k.listItems(ctx, "pods", k.buildSelector(readerRole))
+		notes.print(readers.explainDelays(time.Now())...)
+		isStarting := slices.ContainsFunc(readers, func(p item) bool {
+			return p.Status.Phase == "Pending" && p.findImageFailure(time.Now()) == ""
+		})
+		return err == nil && !isStarting || time.Since(began) > changeTimeout, err
+	})
 	if err != nil {
 		return err
 	}
@@ -53,6 +62,9 @@ func (k *kubernetes) withReaders(ctx context.Context, m *manifests, use func() e
 
 // withWorkerClaims calls use while each of the workers has a claim, and a reader on it.
 func (k *kubernetes) withWorkerClaims(ctx context.Context, workers []string, use func() error) error {
+	if len(workers) == 0 {
+		return nil
+	}
 	m := &manifests{Launch: k.Launch}
 	for _, id := range workers {
 		p := m.newPod(readerRole, idleArgs...)
@@ -76,7 +88,7 @@ func (k *kubernetes) copyFromPod(ctx context.Context, pod, dir string, step ...s
 // recordTimeouts say how long a node may take for its record, after the workers have ended.
 var recordTimeouts = map[Stage]time.Duration{Failed: 3 * time.Second, Finished: 5 * time.Minute}
 
-// Fetch implements Backend. The workers' files come only with a finished run.
+// Fetch implements Backend.
 func (k *kubernetes) Fetch(ctx context.Context, dir string, stage Stage) error {
 	if err := k.requireKind("fetch", KubernetesRun, KubernetesSweep); err != nil {
 		return err
@@ -85,33 +97,53 @@ func (k *kubernetes) Fetch(ctx context.Context, dir string, stage Stage) error {
 	if err != nil {
 		return err
 	}
-	if stage == Running && o.isComplete(max(len(k.Plan.Workers), 1)) {
-		stage = Finished
-	}
+	clear(k.copiedLogBytes)
 	if k.Kind == KubernetesSweep {
 		return k.fetchSweep(ctx, o, dir, stage)
 	}
-	if err := errors.Join(k.writeOrigin(dir, podProject), k.fetchLogs(ctx, o, filepath.Join(dir, local.FetchedFolder))); err != nil {
+	if err := errors.Join(k.writeOrigin(dir, "project", podProject), k.fetchLogs(ctx, o, filepath.Join(dir, local.FetchedFolder))); err != nil {
 		return err
 	}
-	if err := k.fetchRecords(ctx, o, dir, recordTimeouts[stage]); err != nil || stage != Finished {
+	if err := k.fetchRecords(ctx, o, dir, recordTimeouts[stage]); err != nil {
 		return err
 	}
-	workers := k.Plan.listWorkerNames(k.MaxWorkers)
-	return k.withWorkerClaims(ctx, workers, func() (err error) {
-		for _, id := range workers {
-			step := []string{"results", id, podState, "--project=" + podProject, fmt.Sprint("--private=", k.IsPrivate)}
-			err = errors.Join(err, k.copyFromPod(ctx, nameReader(id), dir, step...))
+	return wrapMissing(k.fetchWorkers(ctx, o, dir, stage))
+}
+
+// fetchWorkers copies the files of each worker from its pod, or from its claim once the run has ended.
+func (k *kubernetes) fetchWorkers(ctx context.Context, o observation, dir string, stage Stage) (err error) {
+	fetch := func(id, pod string) error {
+		if err := k.copyFromPod(ctx, pod, dir, "results", id, podState, "--project="+podProject, fmt.Sprint("--private=", k.IsPrivate)); err != nil {
+			return fmt.Errorf("%s: %w", id, err)
+		}
+		return nil
+	}
+	var ended []string
+	for _, id := range k.Plan.listWorkerNames(k.MaxWorkers) {
+		pods := o.selectPodsOf(id)
+		running, lost := pods.selectReachable(), slices.IndexFunc(pods, func(p item) bool { return p.isLost(time.Now()) })
+		switch {
+		case lost >= 0: // the machine still holds the claim
+			err = errors.Join(err, errors.New(pods[lost].describeLoss()))
+		case stage == Running && len(running) > 0:
+			err = errors.Join(err, fetch(id, running[0].Metadata.Name))
+		case stage != Running && (len(running) == 0 || fetch(id, running[0].Metadata.Name) != nil): // the pod may just have ended
+			ended = append(ended, id)
+		}
+	}
+	return errors.Join(err, k.withWorkerClaims(ctx, ended, func() (err error) {
+		for _, id := range ended {
+			err = errors.Join(err, fetch(id, nameReader(id)))
 		}
 		return err
-	})
+	}))
 }
 
 // fetchRecords copies the record of every node that runs. One is enough.
 func (k *kubernetes) fetchRecords(ctx context.Context, o observation, dir string, timeout time.Duration) error {
 	err, hasRecord := errors.New("no node runs, so there is no record to fetch"), false
 	for _, p := range o.selectItems("Pod", "node") {
-		if !p.isRunning() {
+		if !p.isReachable() {
 			continue
 		}
 		id := p.Metadata.Name
@@ -130,23 +162,36 @@ func (k *kubernetes) fetchRecords(ctx context.Context, o observation, dir string
 	return err
 }
 
-// fetchLogs writes a log for each node and each Job, from all its pods that have started and still
+// CopyLogs implements Backend.
+func (k *kubernetes) CopyLogs(ctx context.Context, dir string) error {
+	o, err := k.observeLaunch(ctx)
+	if err != nil {
+		return err
+	}
+	return k.fetchLogs(ctx, o, dir)
+}
+
+// fetchLogs extends a log for each node and each Job, from all its pods that have started and still
 // exist.
 func (k *kubernetes) fetchLogs(ctx context.Context, o observation, dir string) error {
-	logs := map[string][]byte{}
-	for _, p := range o.selectItems("Pod", "node", "worker", "shard") {
+	err := os.MkdirAll(dir, 0o777)
+	for _, p := range o.selectItems("Pod", "node", "worker", "shard", "site") {
 		name := p.Metadata.Name
 		if p.Metadata.Labels[roleLabel] == "worker" {
 			name = p.Metadata.Labels["job-name"]
 		}
 		var out bytes.Buffer
-		if err := k.runKubectl(ctx, nil, &out, "logs", p.Metadata.Name, "--container="+mainContainer); err == nil {
-			logs[name] = append(logs[name], out.Bytes()...)
+		if p.isLost(time.Now()) || k.runKubectl(ctx, nil, &out, "logs", p.Metadata.Name, "--container="+mainContainer, requestTimeoutFlag) != nil {
+			continue
 		}
-	}
-	err := os.MkdirAll(dir, 0o777)
-	for name, text := range logs {
-		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name+".log"), text, 0o666))
+		copied := k.copiedLogBytes[p.Metadata.UID]
+		if k.copiedLogBytes[p.Metadata.UID] = out.Len(); copied <= out.Len() { // a shorter log is a new one
+			out.Next(copied)
+		}
+		err = errors.Join(err, appendLog(dir, name, func(w io.Writer, _ int64) error {
+			_, err := out.WriteTo(w)
+			return err
+		}))
 	}
 	return err
 }
@@ -156,7 +201,8 @@ const SweepTableFile = "table.md"
 
 // fetchSweep copies a sweep's folder. If all shards have finished, it first makes the table there.
 func (k *kubernetes) fetchSweep(ctx context.Context, o observation, dir string, stage Stage) error {
-	if err := k.fetchLogs(ctx, o, filepath.Join(dir, "logs")); err != nil {
+	logs := filepath.Join(dir, "logs")
+	if err := errors.Join(os.RemoveAll(logs), k.fetchLogs(ctx, o, logs)); err != nil {
 		return err
 	}
 	hasStarted := func(p item) bool {

@@ -1,8 +1,6 @@
 package launch
 
 import (
-	"bytes"
-	"compress/gzip"
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
@@ -43,19 +41,14 @@ const (
 
 // writeKubernetesFiles stores the project, and writes the manifests.
 func (l *Launch) writeKubernetesFiles(project Project) error {
-	var packed bytes.Buffer
-	zip := gzip.NewWriter(&packed)
-	_, err := zip.Write(project.archive)
-	if err = errors.Join(err, zip.Close()); err != nil {
+	size, err := l.saveProject(project)
+	if err != nil {
 		return err
 	}
-	if packed.Len() > maxProjectBytes {
+	if l.IsUploaded = size > maxProjectBytes; l.IsUploaded && l.Kind != KubernetesRun {
 		return console.Usagef("the files in %s have %s when compressed, and manifests hold at most %s: "+
 			"list large files in .gitignore, and provide them with --data-claim", project.source,
-			words.Bytes(uint64(packed.Len())), words.Bytes(maxProjectBytes))
-	}
-	if err := atomicfile.WriteBytes(l.joinPath(projectFile), packed.Bytes()); err != nil {
-		return err
+			words.Bytes(uint64(size)), words.Bytes(maxProjectBytes))
 	}
 	if project.invitation != "" {
 		if err := os.WriteFile(l.joinPath(invitationFile), []byte(project.invitation), 0o600); err != nil {
@@ -104,6 +97,9 @@ func (l *Launch) writeManifests() (*manifests, error) {
 // newManifests begins with the project, which every pod has.
 func (l *Launch) newManifests() *manifests {
 	m := &manifests{Launch: l}
+	if l.IsUploaded {
+		return m
+	}
 	for part := range slices.Chunk(m.readFile(projectFile), maxPartBytes) {
 		key := fmt.Sprintf("%s%03d", partPrefix, len(m.parts))
 		m.parts = append(m.parts, m.addImmutable("ConfigMap", "project", map[string][]byte{key: part}))
@@ -178,8 +174,12 @@ func (m *manifests) addImmutable(kind, role string, files map[string][]byte) str
 	return name
 }
 
-func buildClaimSpec(mode string, gibibytes int64) object {
-	return object{"accessModes": []string{mode}, "resources": object{"requests": object{"storage": fmt.Sprint(gibibytes, "Gi")}}}
+func (l *Launch) buildClaimSpec(mode string, gibibytes int64) object {
+	spec := object{"accessModes": []string{mode}, "resources": object{"requests": object{"storage": fmt.Sprint(gibibytes, "Gi")}}}
+	if l.StorageClass != "" {
+		spec["storageClassName"] = l.StorageClass
+	}
+	return spec
 }
 
 // nameClaim returns the name of the claim of a worker, or of a sweep.
@@ -197,7 +197,7 @@ func (l *Launch) listNodePods() (nodes []config.Node) {
 
 func (m *manifests) addNodes(cluster string) {
 	name, files := m.nameNodeSet(), map[string][]byte{}
-	for _, owner := range append([]string{"operator"}, m.Plan.Nodes...) {
+	for _, owner := range append([]string{operatorKeys}, m.Plan.Nodes...) {
 		m.readKeys(files, owner, owner+".")
 	}
 	var items []object
@@ -216,6 +216,7 @@ func (m *manifests) addNodes(cluster string) {
 		object{"name": "keys", "mountPath": podOperatorKeys, "subPath": "operator", "readOnly": true})
 	if m.NodesReadData {
 		p.mountData()
+		p.addSecrets()
 	}
 	probe := func(path string, period, failures int) object {
 		request := object{"path": path, "port": config.DefaultHTTPPort, "scheme": "HTTPS"}
@@ -243,7 +244,7 @@ func (m *manifests) addStatefulSet(name string, p *pod, replicas int, disk int64
 	m.add("apps/v1", "StatefulSet", name, p.role, object{
 		"serviceName": name, "replicas": replicas, "podManagementPolicy": "Parallel", "minReadySeconds": 3,
 		"selector": object{"matchLabels": m.buildLabels(p.role)}, "template": p.buildTemplate(),
-		"volumeClaimTemplates": []object{{"metadata": object{"name": p.homeVolume}, "spec": buildClaimSpec("ReadWriteOnce", disk)}},
+		"volumeClaimTemplates": []object{{"metadata": object{"name": p.homeVolume}, "spec": m.buildClaimSpec("ReadWriteOnce", disk)}},
 	})
 }
 
@@ -274,6 +275,9 @@ func (m *manifests) addWorker(w config.Worker, cluster string) {
 	}
 	p := m.newPod("worker", append(args, m.Needs.buildWorkerFlags(nil)...)...)
 	p.prepareForTraining()
+	if m.Trainer != "" {
+		p.limitCores()
+	}
 	p.mountCluster(cluster)
 	secret := m.addImmutable("Secret", "keys", files)
 	p.mountVolume("keys", podKeys, true, object{"secret": object{"secretName": secret, "defaultMode": 0o440}})
@@ -283,7 +287,7 @@ func (m *manifests) addWorker(w config.Worker, cluster string) {
 }
 
 func (m *manifests) addWorkerClaim(id string) {
-	m.add("v1", "PersistentVolumeClaim", m.nameClaim(id), "worker", buildClaimSpec("ReadWriteOnce", m.Needs.WorkerDisk))
+	m.add("v1", "PersistentVolumeClaim", m.nameClaim(id), "worker", m.buildClaimSpec("ReadWriteOnce", m.Needs.WorkerDisk))
 }
 
 // buildSweepArgs returns the command that all shards share, and that prints the table.
@@ -297,7 +301,7 @@ func (m *manifests) newSweepPod(role string, args ...string) *pod {
 	p := m.newPod(role, args...)
 	p.projectDir = podSweepProject
 	p.prepareForTraining()
-	p.addEnv(object{"name": "GOMAXPROCS", "value": fmt.Sprint(m.Needs.CPUs)}) // the machine's other cores are not the pod's
+	p.limitCores()
 	p.useClaim(m.nameClaim(m.Name))
 	return p
 }
@@ -310,7 +314,7 @@ func (m *manifests) addSweep() {
 	job := buildJobSpec(m.newSweepPod("shard", append(args, fmt.Sprintf("--shard=$(JOB_COMPLETION_INDEX)/%d", m.Shards))...))
 	job["completionMode"], job["completions"], job["parallelism"] = "Indexed", m.Shards, m.Shards
 	job["backoffLimit"] = maxWorkerFailures + m.Shards
-	m.add("v1", "PersistentVolumeClaim", m.nameClaim(m.Name), "shard", buildClaimSpec("ReadWriteMany", m.Needs.WorkerDisk))
+	m.add("v1", "PersistentVolumeClaim", m.nameClaim(m.Name), "shard", m.buildClaimSpec("ReadWriteMany", m.Needs.WorkerDisk))
 	m.add("batch/v1", "Job", m.Name+"-shard", "shard", job)
 }
 

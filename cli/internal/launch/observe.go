@@ -2,6 +2,7 @@ package launch
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -10,15 +11,24 @@ import (
 	"weir/internal/supervise"
 )
 
-// item is what a launch reads of a StatefulSet, a Job, a pod or a claim.
+// item is what a launch reads of a StatefulSet, a Job, a pod, a claim or an event.
 type item struct {
 	Kind     string `json:"kind"`
 	Metadata struct {
-		Name    string            `json:"name"`
-		Labels  map[string]string `json:"labels"`
-		Created time.Time         `json:"creationTimestamp"`
+		Name      string            `json:"name"`
+		Labels    map[string]string `json:"labels"`
+		Created   time.Time         `json:"creationTimestamp"`
+		Namespace string            `json:"namespace"`
+		UID       string            `json:"uid"`
+		Deadline  time.Time         `json:"deletionTimestamp"` // when a deleted pod should have ended
 	} `json:"metadata"`
+	Message string `json:"message"` // of an event
+	Spec    struct {
+		Machine  string `json:"nodeName"`
+		Replicas int    `json:"replicas"`
+	} `json:"spec"`
 	Status struct {
+		Phase      string            `json:"phase"`
 		Conditions []condition       `json:"conditions"`
 		Inits      []containerStatus `json:"initContainerStatuses"`
 		Containers []containerStatus `json:"containerStatuses"`
@@ -59,6 +69,28 @@ func (i *item) findCondition(kind, status string) *condition {
 
 func (i *item) isRunning() bool {
 	return len(i.Status.Containers) > 0 && i.Status.Containers[0].State.Running != nil
+}
+
+func (i *item) findJobFailure() *condition {
+	return cmp.Or(i.findCondition("Failed", "True"), i.findCondition("FailureTarget", "True"))
+}
+
+// isLost reports whether a pod's machine has stopped reporting. Kubernetes then marks the pod as not
+// ready, but leaves the state of its containers, and never completes its deletion.
+func (i *item) isLost(now time.Time) bool {
+	isOverdue := !i.Metadata.Deadline.IsZero() && now.Sub(i.Metadata.Deadline) > schedulingTimeout
+	return isOverdue || i.isRunning() && i.findCondition("Ready", "False") != nil && i.findCondition("ContainersReady", "True") != nil
+}
+
+func (i *item) isReachable() bool { return i.isRunning() && !i.isLost(time.Now()) }
+
+func (i *item) describeLoss() string {
+	return fmt.Sprintf("%s is on the machine %s, which does not answer; if that is switched off, this moves its pods: "+
+		"kubectl taint node %[2]s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute", i.Metadata.Name, i.Spec.Machine)
+}
+
+func (i *item) isUnschedulable(now time.Time) bool {
+	return i.findCondition("PodScheduled", "False") != nil && now.Sub(i.Metadata.Created) > schedulingTimeout
 }
 
 // findFailedExit returns how a container of a pod has last failed, or nil.
@@ -114,11 +146,13 @@ func (o observation) selectPodsOf(job string) observation {
 	return slices.DeleteFunc(o.selectItems("Pod"), func(i item) bool { return i.Metadata.Labels["job-name"] != job })
 }
 
+var errNotApplied = errors.New("the cluster has no")
+
 // selectOwn returns the objects of a launch among those with its name, or why the launch is not there.
 func (o observation) selectOwn(l *Launch) (observation, error) {
 	owners := slices.Concat(o.selectItems("StatefulSet"), o.selectItems("Job", "shard"))
 	if len(owners) == 0 {
-		return nil, console.Usagef("the cluster has no %s: start it with kubectl apply -f %s", l.Name, l.joinPath(manifestsFile))
+		return nil, errNotApplied
 	}
 	if owners[0].Metadata.Labels[idLabel] != l.ID {
 		return nil, console.Usagef("the cluster has another launch called %s: give this one its own --name", l.Name)
@@ -129,7 +163,7 @@ func (o observation) selectOwn(l *Launch) (observation, error) {
 // findFailure returns why the launch cannot finish, or "".
 func (o observation) findFailure(nodes int, now time.Time) string {
 	for _, job := range o.selectItems("Job") {
-		failed := cmp.Or(job.findCondition("Failed", "True"), job.findCondition("FailureTarget", "True"))
+		failed := job.findJobFailure()
 		if failed == nil {
 			continue
 		}
@@ -165,21 +199,46 @@ func (o observation) isComplete(jobs int) bool {
 // schedulingTimeout is how long a pod may wait for a machine or a volume before that is reported.
 const schedulingTimeout = 20 * time.Second
 
-// explainDelay returns what a launch is waiting for, or "" if nothing is known to hold it up.
-func (o observation) explainDelay(now time.Time) string {
+// explainDelays returns what the pods of a launch are waiting for.
+func (o observation) explainDelays(now time.Time) (notes []string) {
 	for _, p := range o.selectItems("Pod") {
-		if c := p.findCondition("PodScheduled", "False"); c != nil && now.Sub(p.Metadata.Created) > schedulingTimeout {
-			return p.Metadata.Name + " waits for a machine: " + c.Message
-		}
-		if exit := p.findFailedExit(); exit != nil && p.Metadata.Labels[roleLabel] == "node" && !p.isRunning() {
-			return describeExit(p.Metadata.Name, exit)
+		switch exit := p.findFailedExit(); {
+		case p.isLost(now):
+			notes = append(notes, p.describeLoss())
+		case p.isUnschedulable(now):
+			notes = append(notes, p.Metadata.Name+" waits for a machine: "+p.findCondition("PodScheduled", "False").Message)
+		case exit != nil && exit.ExitCode != supervise.ExitTerminated && !p.isRunning():
+			notes = append(notes, describeExit(p.Metadata.Name, exit))
+		case p.Status.Phase == "Pending" && now.Sub(p.Metadata.Created) > schedulingTimeout:
+			why := "see kubectl describe pod " + p.Metadata.Name
+			for _, c := range slices.Concat(p.Status.Inits, p.Status.Containers) {
+				if c.State.Waiting != nil {
+					why = cmp.Or(c.State.Waiting.Message, why)
+				}
+			}
+			notes = append(notes, p.Metadata.Name+" has not started yet: "+why)
 		}
 	}
+	return notes
+}
+
+// selectOwnersWithoutPods returns the Jobs and StatefulSets that lack a pod.
+func (o observation) selectOwnersWithoutPods() (owners observation) {
 	for _, job := range o.selectItems("Job") {
-		name := job.Metadata.Name
-		if len(o.selectPodsOf(name)) == 0 && len(job.Status.Conditions) == 0 && now.Sub(job.Metadata.Created) > 3*schedulingTimeout {
-			return name + " has no pod; if that lasts, see kubectl describe job " + name
+		hasPod := slices.ContainsFunc(o.selectPodsOf(job.Metadata.Name), func(p item) bool { return p.Status.Phase != "Failed" })
+		if !hasPod && len(job.Status.Conditions) == 0 {
+			owners = append(owners, job)
 		}
 	}
-	return ""
+	for _, set := range o.selectItems("StatefulSet") {
+		if len(o.selectItems("Pod", set.Metadata.Labels[roleLabel])) < set.Spec.Replicas {
+			owners = append(owners, set)
+		}
+	}
+	return owners
+}
+
+// selectReachable returns the pods in which a command can run.
+func (o observation) selectReachable() observation {
+	return slices.DeleteFunc(slices.Clone(o), func(p item) bool { return !p.isReachable() })
 }

@@ -29,6 +29,13 @@ type Move struct {
 	Clients  config.ClientIDs
 }
 
+func reverseMoves(moves []Move) (back []Move) {
+	for _, m := range moves {
+		back = append(back, Move{From: m.To, To: m.From, Clients: m.Clients})
+	}
+	return back
+}
+
 // maxNodes is more than any run needs: each further node slows down every commit.
 const maxNodes = 9
 
@@ -59,6 +66,21 @@ func checkWorkerCount(workers, clients int) error {
 		return console.Usagef("%d workers: must be between 1 and %d, the number of clients", workers, clients)
 	}
 	return nil
+}
+
+// CheckWorkerCount returns an error unless the plan's clients can be divided among that many workers.
+func (p Plan) CheckWorkerCount(workers int) error {
+	clients := 0
+	for _, w := range p.Workers {
+		clients += w.Clients.Len()
+	}
+	return checkWorkerCount(workers, clients)
+}
+
+// Check returns the error with which the processes would refuse the plan for a config.
+func (p Plan) Check(cfg config.Config) error {
+	_, err := config.Cluster{Workers: p.Workers}.For(cfg)
+	return err
 }
 
 func (p Plan) nameWorker(i int) string { return fmt.Sprintf("%sworker-%d", p.Prefix, i) }
@@ -127,6 +149,11 @@ func writeCluster(path, keysDir string, nodes []config.Node, workers []config.Wo
 	if err := atomicfile.WriteBytes(path, formatCluster(nodes, workers)); err != nil {
 		return err
 	}
+	return updateKeys(path, keysDir)
+}
+
+// updateKeys makes the keys of a cluster file, or adds and removes those of its changed processes.
+func updateKeys(path, keysDir string) error {
 	cluster, err := config.LoadCluster(path)
 	if err != nil {
 		return err

@@ -1,9 +1,12 @@
 package launch
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"path"
+	"slices"
+	"strings"
 )
 
 // Where a pod has its files. The home folder is its claim.
@@ -32,6 +35,7 @@ type pod struct {
 	projectDir      string   // where the project is unpacked; empty if the pod needs none
 	homeVolume      string
 	spec, container object
+	patch           object
 	env             []object
 	volumes, mounts []object
 	downloadsData   bool
@@ -47,12 +51,31 @@ func (m *manifests) newPod(role string, args ...string) *pod {
 		},
 	}
 	p.addEnv(object{"name": "HOME", "value": podHome})
+	if m.Format > 1 { // PyTorch asks for the user's name, and the image may have no account
+		p.addEnv(object{"name": "USER", "value": "weir"})
+	}
+	patch, err := ParsePodPatch(m.PodPatch)
+	p.patch, m.err = patch, errors.Join(m.err, err)
 	p.mountVolume("tmp", "/tmp", false, object{"emptyDir": object{}})
 	p.requestResources("100m", 128, 0)
 	return p
 }
 
-func (p *pod) addEnv(variable object) { p.env = append(p.env, variable) }
+func (p *pod) addEnv(variable object) {
+	p.env = append(slices.DeleteFunc(p.env, func(old object) bool { return old["name"] == variable["name"] }), variable)
+}
+
+// limitCores keeps weir and its trainers from counting the machine's other cores as the pod's.
+func (p *pod) limitCores() {
+	p.addEnv(object{"name": "GOMAXPROCS", "value": fmt.Sprint(p.launch.Needs.CPUs)})
+}
+
+// addSecrets makes a variable of each key of the launch's Secrets.
+func (p *pod) addSecrets() {
+	for _, name := range p.launch.Secrets {
+		p.container["envFrom"] = append(listValues(p.container["envFrom"]), object{"secretRef": object{"name": name}})
+	}
+}
 
 func (p *pod) mountVolume(name, at string, isReadOnly bool, source object) {
 	source["name"] = name
@@ -89,6 +112,7 @@ func (p *pod) prepareForTraining() {
 	p.requestResources(fmt.Sprint(needs.CPUs), needs.WorkerMemory, needs.GPUs)
 	p.mountVolume("shm", "/dev/shm", false, object{"emptyDir": object{"medium": "Memory"}}) // a DataLoader outgrows the default of 64 MB
 	p.mountData()
+	p.addSecrets()
 }
 
 // buildContainer adds what all containers of the pod share.
@@ -107,17 +131,23 @@ func (p *pod) buildContainer(name string, own object, moreMounts ...object) obje
 
 // buildSpec returns the finished spec.
 func (p *pod) buildSpec() object {
+	for _, variable := range p.launch.Env {
+		name, value, _ := strings.Cut(variable, "=")
+		p.addEnv(object{"name": name, "value": strings.ReplaceAll(value, "$", "$$")}) // Kubernetes would expand variables
+	}
 	var inits []object
 	addInit := func(name string, args []string, mounts ...object) {
 		inits = append(inits, p.buildContainer(name, object{"args": args, "resources": p.container["resources"]}, mounts...))
 	}
-	if p.projectDir != "" {
+	if p.projectDir != "" && p.launch.IsUploaded {
+		addInit(unpackContainer, []string{"launch", "step", "await", p.projectDir})
+	} else if p.projectDir != "" {
 		var sources []object
 		for _, name := range p.parts {
 			sources = append(sources, object{"configMap": object{"name": name}})
 		}
 		p.volumes = append(p.volumes, object{"name": "parts", "projected": object{"sources": sources}})
-		addInit("unpack", []string{"launch", "step", "unpack", podParts, p.projectDir}, object{"name": "parts", "mountPath": podParts})
+		addInit(unpackContainer, []string{"launch", "step", "unpack", podParts, p.projectDir}, object{"name": "parts", "mountPath": podParts})
 	}
 	if p.downloadsData {
 		addInit("download", []string{"data", "get", p.launch.Download, "--data=" + podData})
@@ -132,6 +162,9 @@ func (p *pod) buildSpec() object {
 // mainContainer is the name of every pod's only container.
 const mainContainer = "weir"
 
+// unpackContainer is the name of the init container that provides the project.
+const unpackContainer = "unpack"
+
 func (p *pod) buildTemplate() object {
-	return object{"metadata": object{"labels": p.launch.buildLabels(p.role)}, "spec": p.buildSpec()}
+	return applyPodPatch(object{"metadata": object{"labels": p.launch.buildLabels(p.role)}, "spec": p.buildSpec()}, p.patch)
 }

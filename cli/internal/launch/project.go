@@ -1,18 +1,23 @@
 package launch
 
 import (
-	"bytes"
 	"cmp"
+	"compress/gzip"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"weir/cli/console"
 	"weir/config"
+	"weir/internal/atomicfile"
+	"weir/internal/words"
 	"weir/ledger"
 	"weir/problem/program"
 	"weir/service/agent"
@@ -21,11 +26,15 @@ import (
 
 // Project is a copy of the files that a launch needs, so that later edits do not reach it.
 type Project struct {
-	archive []byte // a tar archive
-	digest  string
-	source  string // the folder that the files come from
+	write  func(io.Writer) error // writes a tar archive, which a start model can make too large for memory
+	digest string
+	source string // the folder that the files come from
 	// earlierDigests are the digests that earlier releases gave the same project: its config states their rules.
-	earlierDigests []string
+	earlierDigests      []string
+	leftOut             []string // the files and folders that are not copied
+	trainer, startModel string
+	// Warning says what the processes may lack.
+	Warning string
 
 	invitation string // of a site; it is a secret, and so no part of the archive
 }
@@ -34,24 +43,14 @@ type Project struct {
 type ExcludeFunc func(root, path string) bool
 
 func newProject(source string, write func(io.Writer) error) (Project, error) {
-	var archive bytes.Buffer
-	err := write(&archive)
-	return Project{archive: archive.Bytes(), digest: fmt.Sprintf("%x", sha256.Sum256(archive.Bytes())), source: source}, err
+	digest := sha256.New()
+	err := write(digest)
+	return Project{write: write, digest: fmt.Sprintf("%x", digest.Sum(nil)), source: source}, err
 }
 
-// PackRun packs a config with its files, as weir submit does. With isShared, the processes see this
+// PackRun packs a config with its files and its start model. Under Slurm the processes see this
 // machine's files, so those that git ignores become links.
-func PackRun(file string, cfg config.Config, isShared bool, isExcluded ExcludeFunc) (Project, error) {
-	project, err := packConfig(file, cfg, isShared, isExcluded)
-	for rules := ledger.RulesV6; err == nil && rules < cfg.Rules(); rules++ { // launches exist since 0.5.0
-		var earlier Project
-		earlier, err = packConfig(file, cfg.UnderRules(rules), isShared, isExcluded)
-		project.earlierDigests = append(project.earlierDigests, earlier.digest)
-	}
-	return project, err
-}
-
-func packConfig(file string, cfg config.Config, isShared bool, isExcluded ExcludeFunc) (Project, error) {
+func PackRun(file string, cfg config.Config, s Spec, isExcluded ExcludeFunc) (Project, error) {
 	root, err := filepath.Abs(filepath.Dir(file))
 	if err != nil {
 		return Project{}, err
@@ -59,25 +58,89 @@ func packConfig(file string, cfg config.Config, isShared bool, isExcluded Exclud
 	if p, isProgram := cfg.Problem.Config.(program.Config); isProgram {
 		root = string(p.Folder)
 	}
-	b, err := bundle.PackExcept(file, cfg, func(path string) bool { return isExcluded(root, path) })
-	if err != nil {
+	selection := bundle.Selection{IsShared: s.Kind == SlurmRun, IsExcluded: func(path string) bool { return isExcluded(root, path) }}
+	var warning string
+	if selection.Model, warning, err = findStartModel(string(cfg.Problem.Start), root, s); err != nil {
 		return Project{}, err
 	}
-	b.Order.Nonce = "" // equal projects have equal digests
-	if !isShared {
-		if err := b.PrepareForSites(file); err != nil {
-			return Project{}, console.Usagef("%v", err)
-		}
-		return newProject(root, b.Write)
-	}
-	project, err := newProject(root, b.Write)
+	b, err := bundle.PackForLaunch(file, cfg, selection)
 	if err != nil {
-		return project, err
+		return Project{}, console.Usagef("%v", err)
 	}
-	b.Files = slices.DeleteFunc(b.Files, func(f bundle.File) bool { return f.Link }) // they come and go with results
-	copied, err := newProject(root, b.Write)
-	project.digest = copied.digest
+	project, err := newBundledProject(root, b)
+	project.leftOut, project.trainer, project.startModel, project.Warning = b.LeftOut, FindTrainer(cfg), selection.Model, warning
+	// Release 0.5.0 has no launch of a project that it could not pack.
+	if old, err := bundle.PackExcept(file, cfg.UnderRules(min(cfg.Rules(), ledger.RulesV6)), selection.IsExcluded); err == nil &&
+		(selection.IsShared || old.PrepareForSites(file) == nil) {
+		earlier, _ := newBundledProject(root, old)
+		project.earlierDigests = []string{earlier.digest}
+	}
 	return project, err
+}
+
+// FindTrainer returns the program that a config's problem.command starts, or "".
+func FindTrainer(cfg config.Config) string {
+	if p, isProgram := cfg.Problem.Config.(program.Config); isProgram && len(p.Command) > 0 {
+		return p.Command[0]
+	}
+	return ""
+}
+
+// findStartModel returns problem.start if it travels. A file that is missing here may be on the cluster,
+// or under Slurm be written by an earlier job.
+func findStartModel(start, root string, s Spec) (model, warning string, err error) {
+	if start == "" || s.DataClaim != "" && strings.HasPrefix(start, podData+"/") {
+		return "", "", nil
+	}
+	info, err := os.Stat(start)
+	name, _ := filepath.Rel(root, start) // an empty name is not local
+	switch {
+	case err == nil && info.Mode().IsRegular():
+		return start, "", nil
+	case err == nil:
+		return "", "", nil
+	case filepath.IsLocal(name) && s.Kind != SlurmRun:
+		return "", "", console.Usagef("problem.start: %v", err)
+	}
+	return "", "problem.start: this machine has no " + start + ", so the cluster must have it when the run starts", nil
+}
+
+func newBundledProject(root string, b bundle.Bundle) (Project, error) {
+	b.Order.Nonce = "" // equal projects have equal digests
+	copied := b
+	copied.Files = slices.DeleteFunc(slices.Clone(b.Files), func(f bundle.File) bool { return f.Link }) // they come and go with results
+	project, err := newProject(root, copied.Write)
+	project.write = b.Write
+	return project, err
+}
+
+// saveProject writes the compressed archive into the launch's folder, and returns its size.
+func (l *Launch) saveProject(project Project) (int64, error) {
+	err := atomicfile.Write(l.joinPath(projectFile), func(w io.Writer) error {
+		zip := gzip.NewWriter(w)
+		return errors.Join(project.write(zip), zip.Close())
+	})
+	if err != nil {
+		return 0, err
+	}
+	info, err := os.Stat(l.joinPath(projectFile))
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
+// DescribeLeftOut names what the launch has not copied of a project, or returns "".
+func (l *Launch) DescribeLeftOut(project Project) string {
+	names := slices.DeleteFunc(slices.Clone(project.leftOut), func(name string) bool { return name == DefaultParent })
+	if len(names) == 0 {
+		return ""
+	}
+	what := "not copied"
+	if l.Kind == SlurmRun {
+		what = "not copied, so later edits reach the job"
+	}
+	return fmt.Sprintf("%s: %s (see %s)", what, maskLines(words.ShortList(names)), l.joinPath(leftOutFile))
 }
 
 // PackSweep packs a sweep's file, the files of its configs, and what those configs need. All of
@@ -96,12 +159,16 @@ func PackSweep(root, file string, configFiles []string, configs []config.Config,
 		}
 		paths = append(paths, filepath.Join(dir, name))
 	}
+	selection := bundle.Selection{
+		MaxBytes: maxProjectBytes, MayLackNamedFiles: true, IsExcluded: func(path string) bool { return isExcluded(root, path) },
+	}
+	var leftOut []string
 	for _, cfg := range configs {
-		own, err := bundle.ListFilesForSites(inRoot, cfg, func(path string) bool { return isExcluded(root, path) })
+		b, err := bundle.PackForLaunch(inRoot, cfg, selection)
 		if err != nil {
 			return Project{}, err
 		}
-		paths = append(paths, own...)
+		paths, leftOut = append(paths, b.ListPaths()...), append(leftOut, b.LeftOut...)
 	}
 	files := map[string]string{}
 	for _, p := range paths {
@@ -111,7 +178,9 @@ func PackSweep(root, file string, configFiles []string, configs []config.Config,
 		}
 		files[path.Join(bundle.FilesFolder, filepath.ToSlash(name))] = p
 	}
-	return newProject(root, func(w io.Writer) error { return writeArchive(w, files) })
+	project, err := newProject(root, func(w io.Writer) error { return writeArchive(w, files) })
+	project.leftOut = slices.Compact(slices.Sorted(slices.Values(leftOut)))
+	return project, err
 }
 
 // PackSite packs a site's policy.

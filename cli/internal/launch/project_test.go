@@ -23,7 +23,7 @@ func TestALaunchOfRelease050CanBeRepeated(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		project, err := PackRun(file, cfg, true, func(_, _ string) bool { return false })
+		project, err := PackRun(file, cfg, Spec{Kind: SlurmRun}, func(_, _ string) bool { return false })
 		if err != nil {
 			t.Fatal(err)
 		}

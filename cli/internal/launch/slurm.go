@@ -2,6 +2,7 @@ package launch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,150 +12,128 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"weir/cli/console"
-	"weir/cli/internal/display"
 	"weir/cli/local"
 	"weir/config"
+	"weir/coordinator/web"
+	"weir/internal/words"
+	"weir/keys"
 	"weir/record"
-	"weir/service/bundle"
 )
-
-// Under Slurm, all processes keep their files in the launch's folder, which every machine must see.
-const (
-	projectFolder = "project"
-	stateFolder   = "state"
-	jobLogFile    = "job.log"
-	binaryFile    = "weir" // a link to the weir that made the launch
-)
-
-// jobScript has one task for each worker. The nodes run beside the first tasks.
-const jobScript = `#!/bin/bash
-# Runs %[1]s, and puts its results into a run folder. Submitted again, or requeued, it continues the run.
-#SBATCH --job-name=%[2]s
-#SBATCH --dependency=singleton
-#SBATCH --requeue
-#SBATCH --signal=B:USR1@120
-#SBATCH --open-mode=append
-%[3]sset -u -o pipefail
-dir=%[4]s
-weir=$dir/weir
-tasks=(srun --ntasks=%[5]d --cpus-per-task="$SLURM_CPUS_PER_TASK" --kill-on-bad-exit)
-
-# Before the time limit the workers deliver their rounds. Then the job returns to the queue.
-requeue=
-trap 'requeue=yes; touch "$dir/%[6]s"' USR1
-# When Slurm preempts or cancels the job, it signals the tasks too. This shell only has to wait for them.
-trap : TERM
-
-"${tasks[@]}" "$weir" launch step probe "$dir" | "$weir" launch step place "$dir" || exit
-[[ $requeue ]] || "${tasks[@]}" "$weir" launch step task "$dir" &
-while kill -0 $! 2>/dev/null; do
-	wait $! # a signal interrupts this
-done
-[[ ! $requeue ]] || exec scontrol requeue "$SLURM_JOB_ID"
-exec "$weir" launch step end "$dir"
-`
-
-func (l *Launch) nameJob() string { return "weir-" + l.Name + "-" + l.ID }
-
-// writeSlurmFiles unpacks the project, and writes the job.
-func (l *Launch) writeSlurmFiles(project Project) error {
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	dir := l.joinPath(projectFolder)
-	err = errors.Join(os.Symlink(self, l.joinPath(binaryFile)), os.MkdirAll(filepath.Join(dir, bundle.FilesFolder), 0o700))
-	if err != nil {
-		return err
-	}
-	if err := bundle.Unpack(bytes.NewReader(project.archive), dir, bundle.UnpackLinks); err != nil {
-		return err
-	}
-	return l.writeJobScript()
-}
-
-func (l *Launch) writeJobScript() error {
-	dir, err := filepath.Abs(l.Dir)
-	if err != nil {
-		return err
-	}
-	if strings.ContainsAny(dir, "\"\\\n") {
-		return console.Usagef("%q: Slurm cannot name this folder: choose another --out", dir)
-	}
-	log := strings.ReplaceAll(filepath.Join(dir, jobLogFile), "%", "%%")
-	options := []string{`--output="` + log + `"`, fmt.Sprint("--ntasks=", len(l.Plan.Workers)), fmt.Sprint("--cpus-per-task=", l.Needs.CPUs)}
-	if l.Needs.GPUs > 0 {
-		options = append(options, fmt.Sprint("--gpus-per-task=", l.Needs.GPUs))
-	}
-	if memory := l.Needs.WorkerMemory; memory > 0 { // in the worst case all nodes run in one task
-		options = append(options, fmt.Sprintf("--mem-per-cpu=%dM", (memory+int64(l.Nodes)*l.Needs.NodeMemory)/int64(l.Needs.CPUs)+1))
-	}
-	var lines strings.Builder
-	for _, option := range append(options, l.SbatchOptions...) {
-		fmt.Fprintf(&lines, "#SBATCH %s\n", option)
-	}
-	script := fmt.Sprintf(jobScript, l.Name, l.nameJob(), lines.String(), display.ShellQuote(dir), len(l.Plan.Workers),
-		signalsFolder+"/"+haltSignal)
-	return os.WriteFile(l.joinPath(jobFile), []byte(script), 0o777)
-}
 
 // slurm is the Backend that calls Slurm's commands.
 type slurm struct {
 	*Launch
-	term console.Terminal
+	term  console.Terminal
+	queue queueCache
 }
 
-// listJobs returns the state and the reason of the launch's jobs in the queue, by their ids.
+// maxQueueInterval is the time between two calls of squeue while nothing changes.
+const maxQueueInterval = time.Minute
+
+// queueCache spares Slurm's controller: the interval between queries grows until the launch's own
+// files or nodes show a change.
+type queueCache struct {
+	jobs               map[string]string
+	evidence           string
+	changedAt, askedAt time.Time
+}
+
+func (q *queueCache) isFresh(evidence string, now time.Time) bool {
+	return len(q.jobs) > 0 && evidence == q.evidence && now.Sub(q.askedAt) < min(q.askedAt.Sub(q.changedAt), maxQueueInterval)
+}
+
+// listJobs returns the state and the reason of the launch's jobs in the queue, by their ids. A job may
+// have any name, so its script identifies it until it has recorded its id.
 func (s *slurm) listJobs(ctx context.Context) (map[string]string, error) {
+	submitted, err := s.readSubmission()
+	if err != nil {
+		return nil, err
+	}
 	var out bytes.Buffer
-	if err := runProgram(ctx, nil, &out, "squeue", "--noheader", "--name="+s.nameJob(), "--format=%i %T %r"); err != nil {
+	env := slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "SQUEUE_") }) // they are filters
+	err = runProgramWithEnv(ctx, env, nil, &out, "squeue", "--noheader", "--all", fmt.Sprint("--user=", os.Getuid()), "--format=%i %T %r\t%j\t%o")
+	if err != nil {
 		return nil, unreachableError{err}
 	}
 	jobs := map[string]string{}
 	for line := range strings.Lines(out.String()) {
-		id, state, _ := strings.Cut(strings.TrimSpace(line), " ")
-		jobs[id] = state
+		columns := append(strings.Split(strings.TrimSpace(line), "\t"), "", "")
+		id, state, _ := strings.Cut(columns[0], " ")
+		if id == submitted.Slurm.ID || columns[1] == s.nameJob() || IsSameFile(columns[2], s.joinPath(jobFile)) {
+			jobs[id] = state
+		}
 	}
 	return jobs, nil
 }
 
-// Wait implements Backend.
-func (s *slurm) Wait(ctx context.Context) error {
-	said := map[string]bool{}
-	err := pollUntil(ctx, func() (bool, error) {
-		jobs, err := s.listJobs(ctx)
-		for id, state := range jobs {
-			if reason, isPending := strings.CutPrefix(state, "PENDING "); isPending && reason != "None" && !said[reason] {
-				said[reason] = true
-				fmt.Fprintf(s.term.Err, "weir: job %s waits in the queue: %s\n", id, reason)
-			}
+// readSlurmStatus asks the nodes of the last job, and returns nil if none answers.
+func (l *Launch) readSlurmStatus(ctx context.Context) *web.Status {
+	cluster, err := config.LoadCluster(l.joinPath(clusterFile))
+	folder, keysErr := keys.Load(l.joinPath(keysFolder, operatorKeys))
+	if err != nil || keysErr != nil {
+		return nil
+	}
+	var urls []string
+	for _, n := range cluster.Nodes {
+		urls = append(urls, "https://"+n.HTTPAddr())
+	}
+	client := web.NewStatusClient(urls, folder.Token, folder.ClientTLS())
+	defer client.Close()
+	status, err := client.NewestStatus(ctx)
+	if err != nil {
+		return nil
+	}
+	return &status
+}
+
+// Observe implements Backend.
+func (s *slurm) Observe(ctx context.Context) (state State, err error) {
+	state.Status = s.readSlurmStatus(ctx)
+	if evidence, now := fmt.Sprint(s.readSignals(), state.Status == nil), time.Now(); !s.queue.isFresh(evidence, now) {
+		if s.queue.askedAt = now; evidence != s.queue.evidence {
+			s.queue.evidence, s.queue.changedAt = evidence, now
 		}
-		return len(jobs) == 0, err
-	})
-	if err != nil {
-		return err
+		if s.queue.jobs, err = s.listJobs(ctx); err != nil {
+			return state, err
+		}
 	}
-	current, err := Open(s.Dir) // weir launch scale may have changed it
-	if err != nil {
-		return err
+	for _, id := range listSortedKeys(s.queue.jobs) {
+		if stage, reason, _ := strings.Cut(s.queue.jobs[id], " "); stage == "PENDING" && reason != "None" {
+			state.Notes = append(state.Notes, fmt.Sprintf("job %s waits in the queue: %s", id, reason))
+		} else if stage != "RUNNING" {
+			state.Notes = append(state.Notes, fmt.Sprintf("job %s is %s", id, strings.ToLower(stage)))
+		}
 	}
-	*s.Launch = *current
-	return s.CheckLastJob()
+	if len(s.queue.jobs) > 0 {
+		return state, nil
+	}
+	err = s.CheckLastJob()
+	if failure := (*Failure)(nil); errors.As(err, &failure) {
+		return State{Stage: Failed, Why: failure.Why}, nil
+	}
+	return State{Stage: Finished}, err
 }
 
 // CheckLastJob returns a *Failure unless all workers of the launch's last Slurm job have finished.
 func (l *Launch) CheckLastJob() error {
-	resume := "sbatch " + display.ShellQuote(l.joinPath(jobFile))
-	if _, err := os.Stat(l.joinPath(jobLogFile)); err != nil && !l.hasSlurmState() {
-		return console.Usagef("%s has not been submitted: %s", l.Name, resume)
+	log, err := os.Open(l.joinPath(jobLogFile))
+	if err == nil {
+		defer log.Close()
+	} else if !l.hasSlurmState() {
+		return console.Usagef("%s has not been submitted: %s", l.Name, l.FormatCommand("start"))
 	}
 	if why, err := os.ReadFile(l.joinPath(signalsFolder, failureSignal)); err == nil {
 		return &Failure{string(why)}
 	}
-	if !l.readSignals().areAllDone(l.Plan) {
-		return &Failure{fmt.Sprintf("the job has ended before its run: see %s, and continue with %s", l.joinPath(jobLogFile), resume)}
+	switch {
+	case !l.hasSlurmState():
+		return &Failure{"the job has ended before its run began:\n    " + readLogEnd(log)}
+	case !l.readSignals().areAllDone(l.Plan):
+		return &Failure{fmt.Sprintf("the job has ended before its run: see %s, and continue with %s",
+			l.joinPath(jobLogFile), l.FormatCommand("start"))}
 	}
 	return nil
 }
@@ -164,50 +143,137 @@ func (l *Launch) hasSlurmState() bool {
 	return err == nil
 }
 
-// Fetch implements Backend.
-func (s *slurm) Fetch(_ context.Context, dir string, _ Stage) error {
+// Fetch implements Backend. All trainers share one folder.
+func (s *slurm) Fetch(ctx context.Context, dir string, _ Stage) error {
 	project, err := filepath.Abs(s.joinPath(projectFolder))
 	if err == nil {
-		err = s.writeOrigin(dir, project)
+		err = s.writeOrigin(dir, "project", project)
 	}
 	extract := func(r io.Reader) error { return ExtractArchive(r, dir) }
-	logs := map[string]string{}
-	for _, id := range slices.Concat(s.Plan.Nodes, s.Plan.listWorkerNames(s.MaxWorkers)) {
+	for _, id := range s.listProcesses() {
 		state := s.joinPath(stateFolder, id)
 		err = errors.Join(err, pipeData(func(w io.Writer) error { return WriteResults(w, id, state, "", s.IsPrivate) }, extract))
-		if _, missing := os.Stat(state + ".log"); missing == nil {
-			logs[local.FetchedFolder+"/"+id+".log"] = state + ".log"
-		}
 	}
-	return errors.Join(err, pipeData(func(w io.Writer) error { return writeArchive(w, logs) }, extract))
+	saved := map[string]string{}
+	return errors.Join(err, addSavedFiles(saved, projectFolder, project, s.IsPrivate),
+		pipeData(func(w io.Writer) error { return writeResultFiles(w, saved) }, extract), s.CopyLogs(ctx, filepath.Join(dir, local.FetchedFolder)))
 }
 
-// RunOperatorCommand implements Backend.
-func (s *slurm) RunOperatorCommand(ctx context.Context, command OperatorCommand) error {
+func (s *slurm) listProcesses() []string {
+	return slices.Concat(s.Plan.Nodes, s.Plan.listWorkerNames(s.MaxWorkers))
+}
+
+// CopyLogs implements Backend.
+func (s *slurm) CopyLogs(_ context.Context, dir string) error {
+	for _, id := range s.listProcesses() {
+		log, err := os.Open(s.joinPath(stateFolder, id+".log"))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		} else if err != nil {
+			return err
+		}
+		err = appendLog(dir, id, func(w io.Writer, offset int64) error {
+			_, err := log.Seek(offset, io.SeekStart)
+			if err == nil {
+				_, err = io.Copy(w, log)
+			}
+			return err
+		})
+		if err = errors.Join(err, log.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// StopRun implements Backend.
+func (s *slurm) StopRun(ctx context.Context) error {
 	jobs, err := s.listJobs(ctx)
 	if err != nil {
 		return err
 	}
-	cluster, err := config.LoadCluster(s.joinPath(clusterFile))
-	if len(jobs) == 0 || errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("no job of %s runs: weir launch wait %s says more", s.Name, s.Dir)
+	if len(jobs) == 0 || !s.hasSlurmState() {
+		return fmt.Errorf("no job of %s runs: %s says more", s.Name, s.FormatCommand("wait"))
 	}
-	self, selfErr := os.Executable()
-	if err = errors.Join(err, selfErr); err != nil {
+	self, err := os.Executable()
+	if err != nil {
 		return err
 	}
-	var addresses []string
-	for _, n := range cluster.Nodes {
-		addresses = append(addresses, n.HTTPAddr())
-	}
-	args := command.buildArgs(s.joinPath(projectFolder, record.ConfigFile), s.joinPath(clusterFile),
-		s.joinPath(keysFolder, "operator"), addresses)
+	args := buildStopArgs(s.joinPath(projectFolder, record.ConfigFile), s.joinPath(clusterFile), s.joinPath(keysFolder, operatorKeys))
 	return runProgram(ctx, nil, s.term.Out, self, args...)
+}
+
+// Start implements Backend.
+func (s *slurm) Start(ctx context.Context) error {
+	jobs, err := s.listJobs(ctx)
+	if err != nil || len(jobs) > 0 {
+		return err
+	}
+	if s.CheckLastJob() == nil {
+		return s.refuseFinished()
+	}
+	submitted, err := s.readSubmission()
+	if err != nil {
+		return err
+	}
+	r := &submitted.Slurm
+	states, _ := fs.Glob(os.DirFS(s.joinPath(stateFolder)), "*/client-*") // the pattern is valid
+	hasFailedAtOnce := len(states) == 0 && slices.Contains(s.readSignals(), failureSignal)
+	if len(r.Env) == 0 || hasFailedAtOnce { // the environment may have been the cause
+		r.takeEnvironment(s.Environment)
+	}
+	id, err := s.submitHeldJob(ctx, *r)
+	if err != nil {
+		return err
+	}
+	r.ID, r.IdleJobs, r.Options = "", 0, listJobOptions(readFields(ctx, "job", id))
+	if err := cmp.Or(s.saveSubmission(submitted), s.reopenResults(), s.releaseJob(ctx, id)); err != nil {
+		return undoChange(ctx, err, func(ctx context.Context) error { return cancelJob(ctx, id) })
+	}
+	return nil
+}
+
+// submitHeldJob submits the job script as the recorded job was submitted, and returns the new job's id.
+func (s *slurm) submitHeldJob(ctx context.Context, r jobRecord) (string, error) {
+	script, err := filepath.Abs(s.joinPath(jobFile))
+	if _, secretsErr := s.formatSecrets(); err != nil || secretsErr != nil {
+		return "", cmp.Or(err, secretsErr)
+	}
+	env, missing := r.buildEnvironment()
+	var out bytes.Buffer
+	// Slurm would queue for ever a job that exceeds its partition's limits. Only the test refuses it.
+	for _, mode := range []string{"--test-only", "--hold"} {
+		out.Reset()
+		if err := runProgramWithEnv(ctx, env, nil, &out, "sbatch", slices.Concat(r.Options, []string{"--parsable", mode, script})...); err != nil {
+			return "", err
+		}
+	}
+	if len(missing) > 0 {
+		fmt.Fprintf(s.term.Err, "weir: warning: this shell lacks variables that the last job had: %s\n", words.ShortList(missing))
+	}
+	id, _, _ := strings.Cut(strings.TrimSpace(out.String()), ";")
+	return id, nil
+}
+
+func (s *slurm) releaseJob(ctx context.Context, id string) error {
+	err := runProgram(ctx, nil, nil, "scontrol", "release", id)
+	if err == nil {
+		fmt.Fprintf(s.term.Err, "weir: submitted job %s\n", id)
+	}
+	return err
+}
+
+func cancelJob(ctx context.Context, id string) error {
+	return runProgram(ctx, nil, nil, "scancel", "--quiet", id)
 }
 
 // endJobs halts the jobs with these ids, and returns when they have left the queue.
 func (s *slurm) endJobs(ctx context.Context, ids []string) error {
+	began := time.Now()
 	return pollUntil(ctx, func() (isDone bool, err error) {
+		if time.Since(began) > changeTimeout {
+			return false, fmt.Errorf("job %s has not ended in %v: cancel it with scancel", words.ShortList(ids), changeTimeout)
+		}
 		jobs, err := s.listJobs(ctx)
 		isDone = true
 		for _, id := range ids {
@@ -215,31 +281,49 @@ func (s *slurm) endJobs(ctx context.Context, ids []string) error {
 			if isDone = isDone && !isQueued; strings.HasPrefix(state, "RUNNING") {
 				err = errors.Join(err, s.sendSignal(haltSignal, ""))
 			} else if isQueued && !strings.HasPrefix(state, "COMPLETING") {
-				err = errors.Join(err, runProgram(ctx, nil, nil, "scancel", "--quiet", id))
+				err = errors.Join(err, cancelJob(ctx, id))
 			}
 		}
 		return isDone && !errors.As(err, new(unreachableError)), err
 	})
 }
 
+// Pause implements Backend.
+func (s *slurm) Pause(ctx context.Context) error {
+	jobs, err := s.listJobs(ctx)
+	if err != nil {
+		return err
+	}
+	return s.endJobs(ctx, listSortedKeys(jobs))
+}
+
 // Scale implements Backend. A job cannot grow, so a new one continues the run. It is submitted first,
-// and held, so that weir launch wait never finds the queue empty.
-func (s *slurm) Scale(ctx context.Context, workers int) error {
-	resized, moves, err := s.planResize(workers)
+// and held, so that Slurm's refusal costs nothing.
+func (s *slurm) Scale(ctx context.Context, r Resize) error {
+	resized, moves, err := s.planResize(s.Plan.listWorkerNames(r.Workers))
 	if err != nil {
 		return err
 	}
 	old, err := s.listJobs(ctx)
-	if err == nil {
-		err = resized.writeJobScript()
+	if err != nil {
+		return err
 	}
-	var next bytes.Buffer
-	if err == nil && len(old) > 0 {
-		err = runProgram(ctx, nil, &next, "sbatch", "--parsable", "--hold", s.joinPath(jobFile))
+	if s.CheckLastJob() == nil {
+		return s.refuseFinished()
 	}
-	if err == nil {
-		err = s.endJobs(ctx, listSortedKeys(old))
+	script, err := os.ReadFile(s.joinPath(jobFile))
+	if err != nil {
+		return err
 	}
+	restoreScript := func() error { return os.WriteFile(s.joinPath(jobFile), script, 0o777) }
+	ids, next := listSortedKeys(old), ""
+	if err = resized.resizeJobScript(script); err == nil && len(ids) > 0 {
+		next, err = s.submitSuccessor(ctx, ids[0])
+	}
+	if err != nil {
+		return errors.Join(err, restoreScript())
+	}
+	err = s.endJobs(ctx, ids)
 	for _, m := range moves {
 		if err == nil {
 			err = pipeData(func(w io.Writer) error { return HandOverClients(w, s.joinPath(stateFolder, m.From), m.Clients) },
@@ -249,23 +333,41 @@ func (s *slurm) Scale(ctx context.Context, workers int) error {
 	if err == nil {
 		err = resized.saveLaunch()
 	}
+	if err == nil && next != "" {
+		err = s.releaseJob(ctx, next)
+	}
+	if err == nil {
+		return nil
+	}
+	return undoChange(ctx, err, func(ctx context.Context) error {
+		if err := errors.Join(restoreScript(), s.saveLaunch()); err != nil || next == "" {
+			return err
+		}
+		return cmp.Or(s.Pause(ctx), s.Start(ctx))
+	})
+}
+
+// submitSuccessor submits a held job with the present options of another, which may not have started yet.
+func (s *slurm) submitSuccessor(ctx context.Context, id string) (string, error) {
+	submitted, err := s.readSubmission()
 	if err != nil {
-		return errors.Join(err, s.writeJobScript())
+		return "", err
 	}
-	if id, _, _ := strings.Cut(strings.TrimSpace(next.String()), ";"); id != "" {
-		return runProgram(ctx, nil, nil, "scontrol", "release", id)
+	if options := listJobOptions(readFields(ctx, "job", id)); options != nil {
+		submitted.Slurm.Options = options
 	}
-	return nil
+	return s.submitHeldJob(ctx, submitted.Slurm)
 }
 
 // HasState implements Backend.
 func (s *slurm) HasState(context.Context) (bool, error) { return s.hasSlurmState(), nil }
 
 // Delete implements Backend. The state goes with the launch's folder.
-func (s *slurm) Delete(ctx context.Context) error {
-	jobs, err := s.listJobs(ctx)
-	if err != nil {
-		return err
+func (s *slurm) Delete(ctx context.Context, isForced bool) error {
+	err := s.Pause(ctx)
+	if isForced && errors.As(err, new(unreachableError)) && !s.hasSlurmState() && ctx.Err() == nil {
+		fmt.Fprintf(s.term.Err, "weir: warning: if a job of %s is queued, cancel it: %v\n", s.Name, err)
+		return nil
 	}
-	return s.endJobs(ctx, listSortedKeys(jobs))
+	return err
 }

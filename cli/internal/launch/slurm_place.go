@@ -2,6 +2,8 @@ package launch
 
 import (
 	"bufio"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -78,10 +80,12 @@ func arePortsFree(first int) bool {
 const probeFormat = "weir-node %d %s %d\n"
 
 // ProbeMachine prints the address of each node that the task will run.
-func (l *Launch) ProbeMachine(out io.Writer, t SlurmTask) error {
+func (l *Launch) ProbeMachine(ctx context.Context, out io.Writer, t SlurmTask) error {
 	host, err := os.Hostname()
 	for i := range l.Plan.Nodes {
 		if err == nil && t.hostsNode(i) {
+			// The machines reach each other at Slurm's address. A host name need not resolve.
+			host = cmp.Or(readFields(ctx, "node", os.Getenv("SLURMD_NODENAME"))["NodeAddr"], host)
 			var port int
 			if port, err = findFreePorts(t.Job, i); err == nil {
 				_, err = fmt.Fprintf(out, probeFormat, i, host, port)
@@ -91,8 +95,13 @@ func (l *Launch) ProbeMachine(out io.Writer, t SlurmTask) error {
 	return err
 }
 
-// PlaceNodes writes the cluster file and the keys for the addresses that ProbeMachine has printed.
-func (l *Launch) PlaceNodes(probes io.Reader) error {
+// PlaceNodes records the job, and writes the cluster file and the keys for the addresses that ProbeMachine has printed.
+func (l *Launch) PlaceNodes(ctx context.Context, probes io.Reader) error {
+	if err := l.recordJob(ctx); errors.As(err, new(*Failure)) {
+		return errors.Join(err, l.sendSignal(failureSignal, err.Error()))
+	} else if err != nil {
+		return err
+	}
 	if err := errors.Join(os.RemoveAll(l.joinPath(signalsFolder)), os.MkdirAll(l.joinPath(signalsFolder), 0o700)); err != nil {
 		return err
 	}

@@ -21,17 +21,20 @@ import (
 // The tasks of a job signal each other through files, so that they can end in order: the workers first,
 // and the nodes once they have written their records. A worker that has ended writes a file of its name.
 const (
-	signalsFolder = "signals"
-	haltSignal    = "halt"    // all processes must stop
-	failureSignal = "failure" // the same; the file says why
-	doneSuffix    = ".done"   // a worker has finished
-	stoppedSuffix = ".stopped"
+	signalsFolder  = "signals"
+	haltSignal     = "halt"     // all processes must stop
+	failureSignal  = "failure"  // the same; the file says why
+	progressSignal = "progress" // the run's versions and updates when the job was halted
+	doneSuffix     = ".done"    // a worker has finished
+	stoppedSuffix  = ".stopped"
 
 	signalPollInterval = 250 * time.Millisecond
 	// stableRunTime is how long a process must run for its earlier crashes to be forgotten.
 	stableRunTime = 10 * time.Minute
 	// slurmDrainTimeout leaves the nodes half a minute of the job's last two.
 	slurmDrainTimeout = 90 * time.Second
+	// slurmReachTimeout allows for tasks that start late, and for a slow shared disk.
+	slurmReachTimeout = 2 * time.Minute
 	// forwardDelay is how long a process has to act on Slurm's own SIGTERM. A second one kills it.
 	forwardDelay = 20 * time.Second
 )
@@ -88,6 +91,8 @@ func (l *Launch) RunTask(ctx context.Context, t SlurmTask) error {
 			stage := Failed
 			if s.areAllDone(l.Plan) {
 				stage = Finished
+			} else if status := l.readSlurmStatus(ctx); status != nil {
+				_ = l.sendSignal(progressSignal, fmt.Sprint(status.Version+uint64(status.Updates.Admitted))) // the job then counts as idle
 			}
 			AwaitRecord(ctx, l.joinPath(stateFolder, id), recordTimeouts[stage])
 			return true
@@ -96,7 +101,15 @@ func (l *Launch) RunTask(ctx context.Context, t SlurmTask) error {
 	}
 	id, devices := l.Plan.Workers[t.Rank].ID, strings.FieldsFunc(os.Getenv("CUDA_VISIBLE_DEVICES"), func(r rune) bool { return r == ',' })
 	args := append([]string{"worker", "--job", "--drain=" + slurmDrainTimeout.String()}, l.Needs.buildWorkerFlags(devices)...)
+	reachCtx, cancel := context.WithCancel(ctx)
+	processes.Go(func() {
+		if err := AwaitNodes(reachCtx, l.joinPath(clusterFile), slurmReachTimeout); err != nil && reachCtx.Err() == nil {
+			errs[0] = l.sendSignal(failureSignal, fmt.Sprintf("%s on %s %v: open these ports between the machines",
+				id, os.Getenv("SLURMD_NODENAME"), err))
+		}
+	})
 	hasFinished, err := l.superviseProcess(ctx, id, func() bool { return l.readSignals().isHalted() }, args...)
+	cancel()
 	suffix := stoppedSuffix
 	if hasFinished {
 		suffix = doneSuffix
@@ -152,7 +165,7 @@ func (l *Launch) superviseProcess(ctx context.Context, id string, mustStop func(
 // isRankVariable reports whether a variable would make a trainer take the job's tasks for its own ranks.
 func isRankVariable(variable string) bool {
 	name, _, _ := strings.Cut(variable, "=")
-	isOfJob := slices.Contains([]string{"SLURM_JOB_ID", "SLURM_CONF", "SLURM_TMPDIR", "SLURM_SUBMIT_DIR"}, name)
+	isOfJob := slices.Contains([]string{"SLURM_JOB_ID", "SLURM_CONF", "SLURM_TMPDIR", "SLURM_SUBMIT_DIR", "SLURM_CPUS_PER_TASK"}, name)
 	return !isOfJob && (strings.HasPrefix(name, "SLURM_") || strings.HasPrefix(name, "PMI"))
 }
 

@@ -1,48 +1,350 @@
 package launch
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
+	"path"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 
 	"weir/cli/console"
-	"weir/config"
+	"weir/cli/local"
+	"weir/internal/build"
+	"weir/internal/words"
+	"weir/record"
 )
 
-var destinationPattern = regexp.MustCompile(`^(?:[\w.-]+@)?(\w[\w.:%-]*)$`)
+// sshBackend is the Backend that runs a launch on Hosts, in a folder of its own on each machine.
+type sshBackend struct {
+	*Launch
+	term             console.Terminal
+	lingering, stuck stopwatch
+}
 
-// WriteSSHFiles writes the cluster file, the hosts file and the keys that scripts/cluster reads. Every
-// machine gets a worker, and the first ones a node too.
-func WriteSSHFiles(dir string, p Plan, destinations []string) error {
-	for _, name := range []string{clusterFile, "hosts", keysFolder} {
-		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
-			return console.Usagef("%s is there already, and stays as it is: choose another --out", filepath.Join(dir, name))
-		}
+// remoteParent holds the folders of launches in a machine's home folder.
+const remoteParent = "weir-launches"
+
+// listHostProcesses returns the nodes, and every worker that the run has had.
+func (l *Launch) listHostProcesses() (all []Process) {
+	flags := []string{"--job"}
+	if path.IsAbs(l.Data) {
+		flags = append(flags, "--data="+l.Data)
+	} else if l.Data != "" {
+		flags = append(flags, "--data="+path.Join("../..", strings.TrimPrefix(l.Data, "~/")))
 	}
-	if len(p.Nodes) > len(destinations) {
-		return console.Usagef("--nodes %d: must be at most %d, the number of machines", len(p.Nodes), len(destinations))
+	for i, id := range l.Plan.Nodes {
+		all = append(all, Process{nodeRole, id, l.Machines[i].Destination, flags})
 	}
-	var nodes []config.Node
-	var hosts strings.Builder
-	for i, destination := range destinations {
-		parts := destinationPattern.FindStringSubmatch(destination)
-		if parts == nil {
-			return console.Usagef("%s: must be an ssh destination, such as ada@10.0.0.1", destination)
-		}
-		if i < len(p.Nodes) {
-			nodes = append(nodes, config.Node{ID: p.Nodes[i], Host: parts[1]})
-			fmt.Fprintf(&hosts, "coordinator %s %s\n", p.Nodes[i], destination)
-		}
-		fmt.Fprintf(&hosts, "worker %s %s\n", p.Workers[i].ID, destination)
+	for i, m := range slices.Concat(l.Machines, l.AddedMachines) {
+		all = append(all, Process{workerRole, l.Plan.nameWorker(i), m.Destination, slices.Concat(flags, l.Needs.buildWorkerFlags(nil))})
 	}
-	if err := os.MkdirAll(dir, 0o777); err != nil {
+	return all
+}
+
+func (l *Launch) listWorkerIDs() (ids []string) {
+	for _, w := range l.Plan.Workers {
+		ids = append(ids, w.ID)
+	}
+	return ids
+}
+
+func (l *Launch) newHosts(term console.Terminal) *Hosts {
+	isRemoved := func(p Process) bool { return p.Role == workerRole && !slices.Contains(l.listWorkerIDs(), p.ID) }
+	return &Hosts{
+		Term: console.Terminal{Out: io.Discard, Err: term.Err}, Processes: slices.DeleteFunc(l.listHostProcesses(), isRemoved),
+		Dir: remoteParent + "/" + l.Name + "-" + l.ID, ClusterFile: l.joinPath(clusterFile), Keys: l.joinPath(keysFolder), runDir: stateFolder,
+		settings: hostSettings{
+			Config: projectFolder + "/" + record.ConfigFile, Trainer: l.Trainer, Source: l.Source, IsPrivate: l.IsPrivate,
+			Environment: l.Environment,
+		},
+	}
+}
+
+// inspectLaunch returns the state of the present processes, or an error if none was ever started.
+func (s *sshBackend) inspectLaunch(ctx context.Context) (*Hosts, inspection, error) {
+	h := s.newHosts(s.term)
+	if !s.hasSubmission() {
+		return h, nil, console.Usagef("%s has not been started: %s", s.Name, s.FormatCommand("start"))
+	}
+	return h, h.inspect(ctx, h.Processes), ctx.Err()
+}
+
+// install gives a machine weir and the project, once. If the machine has this build of weir, as from the
+// same wheel, it uses that, and so may have another system than this one.
+func (s *sshBackend) install(ctx context.Context, machine string) error {
+	h := s.newHosts(s.term)
+	var out strings.Builder
+	err := h.runAfterSetup(ctx, machine, &out, "umask 077; mkdir -p "+h.Dir+"; "+h.inDir(fmt.Sprintf(
+		`if [ -e %s/%s ]; then echo has-project; elif w=$(command -v weir) && [ "$("$w" launch step build)" = %s ]; then `+
+			`rm -f weir; { ln -L "$w" weir || cp "$w" weir; } && echo has-weir; fi`, projectFolder, unpackedMarker, words.ShellQuote(build.Version()))))
+	if err != nil || strings.Contains(out.String(), "has-project") {
 		return err
 	}
-	if err := writeCluster(filepath.Join(dir, clusterFile), filepath.Join(dir, keysFolder), nodes, p.Workers); err != nil {
-		os.Remove(filepath.Join(dir, clusterFile)) //nolint:errcheck // it would only block the next attempt
+	if !strings.Contains(out.String(), "has-weir") {
+		self, err := os.Executable()
+		if err == nil {
+			err = h.sendFile(ctx, machine, newFileInput(self), binaryFile, "755")
+		}
+		if err != nil {
+			return err
+		}
+		if err := h.runRemotely(ctx, machine, nil, nil, h.inDir("./weir launch step build")); err != nil {
+			return fmt.Errorf("%w\nthis machine's weir does not run there: install %s there, and put it on the PATH with --setup", err, build.Version())
+		}
+	}
+	return h.runRemotely(ctx, machine, newFileInput(s.joinPath(projectFile)), nil, h.inDir("./weir launch step install "+projectFolder))
+}
+
+// Start implements Backend. A run that has begun continues on the machines that answer.
+func (s *sshBackend) Start(ctx context.Context) error {
+	if _, err := s.formatSecrets(); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, "hosts"), []byte(hosts.String()), 0o666)
+	h, isNew := s.newHosts(s.term), !s.hasSubmission()
+	in := h.inspect(ctx, h.Processes)
+	processes := in.selectProcesses(isAnswering)
+	if in.findOutcome() != "" {
+		return s.refuseFinished()
+	}
+	if err := in.findInPhases(phaseUnreachable); err != nil && (isNew || len(selectRole(processes, nodeRole)) <= s.Nodes/2) {
+		return err
+	}
+	(&notePrinter{out: s.term.Err}).print(in.listInPhases(phaseUnreachable)...)
+	if err := h.checkEnvironment(ctx, processes); err != nil {
+		return err
+	}
+	err := s.installAndStart(ctx, h, processes)
+	if err == nil {
+		return nil
+	}
+	return undoChange(ctx, err, func(ctx context.Context) error {
+		started := in.selectProcesses(func(p processState) bool { return isAnswering(p) && !isAlive(p) })
+		if err := h.stopProcesses(ctx, started, io.Discard); err != nil || !isNew || h.inspect(ctx, processes).hasVersion() {
+			return err
+		}
+		if err := s.Delete(ctx, false); err != nil {
+			return err
+		}
+		return os.RemoveAll(s.joinPath(submissionFile))
+	})
+}
+
+func (s *sshBackend) installAndStart(ctx context.Context, h *Hosts, processes []Process) error {
+	if err := cmp.Or(s.saveSubmission(submission{}), s.reopenResults(), s.writeSSHCluster()); err != nil {
+		return err
+	}
+	for _, own := range groupByMachine(processes) {
+		if err := s.install(ctx, own[0].Machine); err != nil {
+			return err
+		}
+	}
+	if err := h.sendCluster(ctx, processes); err != nil {
+		return err
+	}
+	if err := h.startProcesses(ctx, processes); err != nil {
+		return err
+	}
+	return h.awaitWorkers(ctx, processes)
+}
+
+// Pause implements Backend.
+func (s *sshBackend) Pause(ctx context.Context) error {
+	h, in, err := s.inspectLaunch(ctx)
+	if err != nil {
+		return err
+	}
+	(&notePrinter{out: s.term.Err}).print(in.listInPhases(phaseUnreachable)...)
+	if len(in.selectProcesses(isAnswering)) == 0 {
+		return errors.New("no machine answers, so nothing is paused")
+	}
+	return h.stopProcesses(ctx, in.selectProcesses(isAlive), io.Discard)
+}
+
+// Observe implements Backend. A run continues while it has a worker and a majority of its nodes.
+func (s *sshBackend) Observe(ctx context.Context) (State, error) {
+	h, in, err := s.inspectLaunch(ctx)
+	if err != nil {
+		return State{}, err
+	}
+	state := State{Status: h.readStatus(ctx, in), Notes: in.listInPhases(phaseUnreachable, phaseSaving)}
+	resume := "\ncontinue with " + s.FormatCommand("start")
+	hasEnded, isIdle := in.findOutcome() != "", len(in.selectProcesses(isAlive)) == 0
+	isEnding := in.findInPhases(phaseSaving, phaseFinished) != nil
+	isStuck := !hasEnded && !isEnding && (in.countAlive(workerRole) == 0 || in.countAlive(nodeRole) <= s.Nodes/2)
+	lingerTime, stuckTime := s.lingering.measure(hasEnded && in.findInPhases(phaseSaving) == nil), s.stuck.measure(isStuck || isIdle)
+	switch failure := in.findInPhases(phaseFailed); {
+	case hasEnded && (isIdle || lingerTime > lingerTimeout):
+		if state.Stage = Finished; failure != nil && !in.hasRunFailed() { // the record says why a run has failed
+			state.Stage, state.Why = Failed, failure.Error()
+		}
+	case hasEnded || state.Status != nil && state.Status.Stopped != "":
+	case failure != nil:
+		state.Stage, state.Why = Failed, failure.Error()+resume
+	case isIdle && in.findInPhases(phaseStopped) != nil:
+		state.Stage, state.Why = Failed, s.Name+" is paused: continue with "+s.FormatCommand("start")
+	case isStuck && in.findInPhases(phaseUnreachable) == nil || stuckTime > maxSilence:
+		state.Stage, state.Why = Failed, "the run lacks a worker or a majority of its nodes"+resume
+		fallthrough
+	default:
+		for _, p := range in {
+			if phase, _ := in.describe(p); phase == phaseKilled || phase == phaseStopped {
+				state.Notes = append(state.Notes, fmt.Sprintf("%s on %s does not run: %s starts it", p.ID, p.Machine, s.FormatCommand("start")))
+			}
+		}
+	}
+	return state, nil
+}
+
+// StopRun implements Backend.
+func (s *sshBackend) StopRun(ctx context.Context) error {
+	h, in, err := s.inspectLaunch(ctx)
+	if err != nil {
+		return err
+	}
+	nodes := selectRole(in.selectProcesses(isAlive), nodeRole)
+	if len(nodes) == 0 {
+		return fmt.Errorf("no node of %s runs: %s says more", s.Name, s.FormatCommand("wait"))
+	}
+	if err := h.sendKeys(ctx, nodes[0].Machine, operatorKeys); err != nil {
+		return err
+	}
+	keysDir := keysFolder + "/" + operatorKeys
+	command := fmt.Sprintf("trap 'rm -r %s' EXIT; ./weir %s", keysDir, quoteWords(buildStopArgs(h.settings.Config, clusterFile, keysDir)...))
+	return h.runRemotely(ctx, nodes[0].Machine, nil, s.term.Out, h.inDir(command))
+}
+
+// Fetch implements Backend. The record of one node is enough.
+func (s *sshBackend) Fetch(ctx context.Context, dir string, _ Stage) error {
+	h := s.newHosts(s.term)
+	return wrapMissing(h.visitMachines(s.listHostProcesses(), io.Discard, func(machine string, own []Process, _ io.Writer) error {
+		var there strings.Builder
+		err := h.runRemotely(ctx, machine, nil, &there, h.inDir("pwd"))
+		if err == nil {
+			err = cmp.Or(s.writeOrigin(dir, own[0].ID, path.Join(strings.TrimSpace(there.String()), projectFolder)),
+				h.copyLogs(ctx, own, filepath.Join(dir, local.FetchedFolder)))
+		}
+		for _, p := range own {
+			command := fmt.Sprintf("./weir launch step results %s %s/%[1]s --private", p.ID, stateFolder)
+			if p.Role == workerRole {
+				command += fmt.Sprintf("=%t --project=%s", s.IsPrivate, projectFolder)
+			}
+			if err == nil {
+				err = pipeData(h.newRemoteInput(ctx, machine, command).write, func(r io.Reader) error { return ExtractArchive(r, dir) })
+			}
+			if err != nil { // half a record must not become the run's
+				err = errors.Join(err, os.RemoveAll(filepath.Join(dir, local.FetchedFolder, p.ID)))
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", strings.Join(listIDs(own), ", "), err)
+		}
+		return nil
+	}))
+}
+
+// CopyLogs implements Backend.
+func (s *sshBackend) CopyLogs(ctx context.Context, dir string) error {
+	return wrapMissing(s.newHosts(s.term).copyLogs(ctx, s.listHostProcesses(), dir))
+}
+
+// Scale implements Backend.
+func (s *sshBackend) Scale(ctx context.Context, r Resize) error {
+	resized, moves, err := s.planMachines(r)
+	if _, secretsErr := s.formatSecrets(); err != nil || secretsErr != nil {
+		return cmp.Or(err, secretsErr)
+	}
+	h, in, err := s.inspectLaunch(ctx)
+	if err != nil {
+		return err
+	}
+	save := func(l *Launch) error { return cmp.Or(l.saveLaunch(), l.writeSSHCluster(), l.reopenResults()) }
+	var installed []string
+	err = h.changeWorkers(ctx, in, workerChange{
+		next: resized.newHosts(s.term).Processes, moves: moves, isForced: r.IsForced,
+		install: func(ctx context.Context, machine string) error {
+			if h.runRemotely(ctx, machine, nil, nil, "[ ! -e "+h.Dir+" ]") == nil { // machines may share their home folder
+				installed = append(installed, machine)
+			}
+			return s.install(ctx, machine)
+		},
+		save: func() error { return save(resized) },
+		restore: func() error {
+			s.AddedMachines, installed = resized.AddedMachines, nil // their workers may have trained
+			return save(s.Launch)
+		},
+	})
+	for _, machine := range installed {
+		if err != nil {
+			err = errors.Join(err, h.runRemotely(context.WithoutCancel(ctx), machine, nil, nil, "rm -rf "+h.Dir))
+		}
+	}
+	return err
+}
+
+// planMachines returns a copy of the launch with other workers. A machine that returns gets its old worker.
+func (s *sshBackend) planMachines(r Resize) (*Launch, []Move, error) {
+	if s.HasOwnData {
+		return nil, nil, console.Usagef("with clients.own_data, a client cannot leave the machine of its data")
+	}
+	grown, names := *s.Launch, s.listWorkerIDs()
+	findWorker := func(isPresent bool, name string) string {
+		for _, p := range selectRole(grown.listHostProcesses(), workerRole) {
+			if slices.Contains(names, p.ID) == isPresent && (name == p.ID || name == p.Machine || name == "" && !isPresent) {
+				return p.ID
+			}
+		}
+		return ""
+	}
+	for _, name := range r.Remove {
+		id := findWorker(true, name)
+		if id == "" {
+			return nil, nil, console.Usagef("--remove %s: must be a worker's machine, or one of %s", name, strings.Join(names, ", "))
+		}
+		names = slices.DeleteFunc(names, func(other string) bool { return other == id })
+	}
+	for _, destination := range r.Add {
+		if !destinationPattern.MatchString(destination) {
+			return nil, nil, console.Usagef("--add %s: must be an ssh destination, such as ada@10.0.0.1", destination)
+		}
+		if findWorker(false, destination) == "" {
+			grown.AddedMachines = append(slices.Clone(grown.AddedMachines), Machine{Destination: destination})
+		}
+		names = append(names, findWorker(false, destination))
+	}
+	for len(names) < r.Workers {
+		if names = append(names, findWorker(false, "")); slices.Contains(names, "") {
+			return nil, nil, console.Usagef("--workers %d: the launch has %s: name another with --add", r.Workers, words.Count(len(names)-1, "machine"))
+		}
+	}
+	return grown.planResize(names[:cmp.Or(r.Workers, len(names))])
+}
+
+// HasState implements Backend.
+func (s *sshBackend) HasState(context.Context) (bool, error) { return s.hasSubmission(), nil }
+
+// Delete implements Backend.
+func (s *sshBackend) Delete(ctx context.Context, isForced bool) error {
+	if !s.hasSubmission() {
+		return nil
+	}
+	h := s.newHosts(s.term)
+	in := h.inspect(ctx, s.listHostProcesses())
+	if err := cmp.Or(ctx.Err(), in.findInPhases(phaseUnreachable)); err != nil && (!isForced || ctx.Err() != nil) {
+		return fmt.Errorf("%w\nnothing is deleted: --force skips that machine", err)
+	}
+	for _, own := range groupByMachine(in.selectProcesses(func(p processState) bool { return !isAnswering(p) })) {
+		fmt.Fprintf(s.term.Err, "weir: warning: %s does not answer, and keeps ~/%s\n", own[0].Machine, h.Dir)
+	}
+	err := h.stopProcesses(ctx, in.selectProcesses(isAlive), io.Discard)
+	for _, own := range groupByMachine(in.selectProcesses(isAnswering)) {
+		if err == nil {
+			err = h.runRemotely(ctx, own[0].Machine, nil, nil, "rm -rf "+h.Dir)
+		}
+	}
+	return err
 }

@@ -1,10 +1,7 @@
 package launch
 
 import (
-	"bytes"
-	"compress/gzip"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -17,43 +14,11 @@ import (
 
 	"weir/cli/local"
 	"weir/config"
-	"weir/internal/atomicfile"
 	"weir/record"
 	"weir/service/bundle"
 )
 
-// The functions of this file run where a process has its files: in its pod, or on a shared file system.
-
-// unpackedMarker has the digest of the project in its folder. Newer files are the trainer's own.
-const unpackedMarker = ".unpacked"
-
-// UnpackProject extracts the project whose parts lie in partsDir, unless dir has it already.
-func UnpackProject(partsDir, dir string) error {
-	parts, err := filepath.Glob(filepath.Join(partsDir, partPrefix+"*"))
-	var packed []byte
-	for _, part := range parts {
-		b, readErr := os.ReadFile(part)
-		packed, err = append(packed, b...), errors.Join(err, readErr)
-	}
-	if err != nil {
-		return err
-	}
-	marker, digest := filepath.Join(dir, unpackedMarker), fmt.Appendf(nil, "%x", sha256.Sum256(packed))
-	if old, _ := os.ReadFile(marker); bytes.Equal(old, digest) { // the marker is missing at the first start
-		return nil
-	}
-	r, err := gzip.NewReader(bytes.NewReader(packed))
-	if err == nil {
-		err = errors.Join(os.MkdirAll(dir, 0o700), ExtractArchive(r, dir))
-	}
-	if err != nil {
-		return fmt.Errorf("unpacking the project in %s: %w", partsDir, err)
-	}
-	return atomicfile.WriteBytes(marker, digest)
-}
-
-// savedFilesFolder is the part of a fetched run folder that has each worker's own files.
-const savedFilesFolder = "files"
+// The functions of this file run where a process has its files: in its pod, on its machine, or on a shared file system.
 
 // WriteResults archives the results in the folder of a node or a worker, without its raft log or
 // pending updates. With projectDir, it adds the files that the trainer has written there.
@@ -64,12 +29,9 @@ func WriteResults(w io.Writer, id, dir, projectDir string, isPrivate bool) error
 		folders = append(folders, "clients", "models")
 		err = addTree(files, path.Join(savedFilesFolder, id, "trainers"), filepath.Join(dir, "trainers"),
 			func(name string, _ fs.FileInfo) bool { return !strings.Contains(name, ".kept/") })
-		if marker, missing := os.Stat(filepath.Join(projectDir, unpackedMarker)); projectDir != "" && missing == nil {
-			err = errors.Join(err, addTree(files, path.Join(savedFilesFolder, id), filepath.Join(projectDir, bundle.FilesFolder),
-				func(name string, info fs.FileInfo) bool {
-					return info.ModTime().After(marker.ModTime()) && !strings.Contains(name, "__pycache__")
-				}))
-		}
+	}
+	if projectDir != "" {
+		err = errors.Join(err, addSavedFiles(files, id, projectDir, isPrivate))
 	}
 	for _, name := range folders {
 		err = errors.Join(err, addTree(files, path.Join(local.FetchedFolder, id, name), filepath.Join(dir, name), nil))
@@ -77,7 +39,7 @@ func WriteResults(w io.Writer, id, dir, projectDir string, isPrivate bool) error
 	if err != nil {
 		return err
 	}
-	return writeArchive(w, files)
+	return writeResultFiles(w, files)
 }
 
 // WriteFolder archives a folder.
@@ -129,10 +91,16 @@ func HandOverClients(w io.Writer, dir string, clients config.ClientIDs) error {
 
 // writeOrigin notes where the processes have the project, so that the fetched config refers to the
 // files on this machine.
-func (l *Launch) writeOrigin(dir, projectDir string) error {
+func (l *Launch) writeOrigin(dir, owner, projectDir string) error {
 	if err := os.MkdirAll(filepath.Join(dir, local.FetchedFolder), 0o777); err != nil {
 		return err
 	}
+	if l.StartModel != "" {
+		text := path.Join(projectDir, bundle.StartModelFile) + "\n" + l.StartModel + "\n"
+		if err := os.WriteFile(filepath.Join(dir, local.FetchedFolder, owner+"-model.origin"), []byte(text), 0o666); err != nil {
+			return err
+		}
+	}
 	text := path.Join(projectDir, bundle.FilesFolder) + "\n" + l.Source + "\n"
-	return os.WriteFile(filepath.Join(dir, local.FetchedFolder, "project.origin"), []byte(text), 0o666)
+	return os.WriteFile(filepath.Join(dir, local.FetchedFolder, owner+".origin"), []byte(text), 0o666)
 }

@@ -1,0 +1,167 @@
+package launch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"weir/cli/console"
+	"weir/coordinator/web"
+	"weir/internal/dirlock"
+	"weir/internal/words"
+)
+
+// Backend controls a launch on its cluster. A Start or a Scale that fails leaves the run as it was.
+type Backend interface {
+	// Start submits the launch, or continues it. It leaves alone what runs.
+	Start(ctx context.Context) error
+	// Pause stops the workers after their rounds, and keeps all state.
+	Pause(ctx context.Context) error
+	// Observe returns how far the launch has come.
+	Observe(ctx context.Context) (State, error)
+	// StopRun ends the run for good, as weir nodes stop does.
+	StopRun(ctx context.Context) error
+	// Fetch copies the results into dir: those of a run as scripts/cluster collect unpacks them. The
+	// error is a *MissingResults if only some processes' files are lacking.
+	Fetch(ctx context.Context, dir string, stage Stage) error
+	// CopyLogs appends the new part of each process's log to dir/ID.log.
+	CopyLogs(ctx context.Context, dir string) error
+	// Scale changes the workers. Clients keep their state.
+	Scale(ctx context.Context, r Resize) error
+	// HasState reports whether Delete would destroy anything that the run has stored.
+	HasState(ctx context.Context) (bool, error)
+	// Delete ends all processes, and removes their state. With isForced, it skips what it cannot reach.
+	Delete(ctx context.Context, isForced bool) error
+}
+
+// NewBackend returns the backend of a launch, which reports its progress to term.
+func (l *Launch) NewBackend(term console.Terminal) Backend {
+	switch l.Kind {
+	case SlurmRun:
+		return &slurm{Launch: l, term: term}
+	case SSHRun:
+		return &sshBackend{Launch: l, term: term}
+	default:
+		return &kubernetes{Launch: l, term: term, copiedLogBytes: map[string]int{}, reachByPod: map[string]string{}}
+	}
+}
+
+// Stage is how far a run has come.
+type Stage int
+
+// The stages. A run that has Failed, or is paused, does not finish without another command.
+const (
+	Running Stage = iota
+	Failed
+	Finished
+)
+
+// State is what a Backend has observed.
+type State struct {
+	Stage  Stage
+	Why    string      // the cause of the stage Failed, and the next step
+	Notes  []string    // what holds up the launch or a part of it
+	Status *web.Status // nil if no node answers
+}
+
+// Resize is a change of workers. Only ssh has machines to add and remove.
+type Resize struct {
+	Workers     int
+	Add, Remove []string
+	// IsForced removes a worker whose machine does not answer, without its clients' states.
+	IsForced bool
+}
+
+// Failure says why a run that was started cannot finish.
+type Failure struct{ Why string }
+
+func (f *Failure) Error() string { return f.Why }
+
+// MissingResults says whose files a fetch lacks.
+type MissingResults struct{ error }
+
+func wrapMissing(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &MissingResults{err}
+}
+
+// pollInterval is how often a backend asks its cluster, and maxSilence how long it tolerates no answer.
+const (
+	pollInterval = time.Second
+	maxSilence   = 2 * time.Minute
+	// changeTimeout bounds the wait for processes to start or end. A pod may have to pull a large image.
+	changeTimeout = 15 * time.Minute
+)
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}
+
+// undoChange calls undo after a change has failed with cause, even if the user has interrupted it.
+func undoChange(ctx context.Context, cause error, undo func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
+	defer cancel()
+	if err := undo(ctx); err != nil {
+		return fmt.Errorf("%w\nundoing the change has failed too; start continues the run: %w", cause, err)
+	}
+	return fmt.Errorf("%w\nthe change is undone", cause)
+}
+
+// FormatCommand returns the command with this verb for the launch.
+func (l *Launch) FormatCommand(verb string) string {
+	return "weir launch " + verb + " " + words.ShellQuote(l.Dir)
+}
+
+func (l *Launch) refuseFinished() error {
+	return console.Usagef("%s has finished: fetch it with %s", l.Name, l.FormatCommand("wait"))
+}
+
+// WithLock calls use while no other command changes the launch, and with the folder's newest content.
+func (l *Launch) WithLock(ctx context.Context, term console.Terminal, use func() error) error {
+	return l.withNamedLock(ctx, term, "change", use)
+}
+
+// WithFetchLock is WithLock for a fetch. A Slurm job fetches when it ends, which a change waits for.
+func (l *Launch) WithFetchLock(ctx context.Context, term console.Terminal, use func() error) error {
+	if l.Kind == SlurmRun {
+		return l.withNamedLock(ctx, term, "fetch", use)
+	}
+	return l.WithLock(ctx, term, use)
+}
+
+func (l *Launch) withNamedLock(ctx context.Context, term console.Terminal, name string, use func() error) error {
+	notes := notePrinter{out: term.Err}
+	return pollUntil(ctx, func() (bool, error) {
+		if err := l.reload(); err != nil { // locking would make a deleted folder again
+			return false, err
+		}
+		lock, err := dirlock.Lock(l.joinPath("locks", name))
+		if errors.Is(err, dirlock.ErrLocked) {
+			notes.print("waiting for another command on " + l.Dir)
+			return false, nil
+		} else if err != nil {
+			return false, err
+		}
+		defer lock.Close()
+		if err := l.reload(); err != nil {
+			return false, err
+		}
+		return true, use()
+	})
+}
+
+func (l *Launch) reload() error {
+	current, err := Open(l.Dir)
+	if err == nil {
+		*l = *current
+	}
+	return err
+}

@@ -1,0 +1,90 @@
+package launch
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"weir/internal/json"
+	"weir/internal/logline"
+	"weir/worker"
+)
+
+// appendLog adds to the copy of a process's log in dir. Write gets the size of the copy so far.
+func appendLog(dir, id string, write func(w io.Writer, offset int64) error) error {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(filepath.Join(dir, id+".log"), os.O_CREATE|os.O_WRONLY, 0o666)
+	if err != nil {
+		return err
+	}
+	offset, err := f.Seek(0, io.SeekEnd)
+	if err == nil {
+		err = write(f, offset)
+	}
+	return errors.Join(err, f.Close())
+}
+
+const (
+	maxTrainerErrors     = 3
+	maxTrainerErrorBytes = 8 << 10
+	maxLogLineBytes      = 1 << 20
+)
+
+var (
+	digitsPattern   = regexp.MustCompile(`\d+`)
+	durationPattern = regexp.MustCompile(`[\d.]+[ \x{a0}]?(ms|s|min|m|h)\b`)
+)
+
+// PrintTrainerErrors prints the last error of the trainer in each log of dir. Errors that differ only in
+// numbers appear once.
+func PrintTrainerErrors(out io.Writer, dir string) {
+	entries, _ := os.ReadDir(dir) // without logs there is nothing to show
+	shown := map[string]bool{}
+	for _, e := range entries {
+		id, isLog := strings.CutSuffix(e.Name(), ".log")
+		if !isLog || len(shown) == maxTrainerErrors {
+			continue
+		}
+		f, err := os.Open(filepath.Join(dir, e.Name()))
+		if err != nil {
+			continue
+		}
+		text := findLastTrainerError(f)
+		f.Close()
+		if key := digitsPattern.ReplaceAllString(text, ""); text != "" && !shown[key] {
+			shown[key] = true
+			fmt.Fprintf(out, "weir: warning: the trainer of %s: %s\n", id, maskLines(text))
+		}
+	}
+}
+
+// findLastTrainerError returns the last entry of the trainer's logger, with its cause, or "".
+func findLastTrainerError(log io.Reader) string {
+	entry, isInside := "", false
+	lines := bufio.NewScanner(log)
+	for lines.Buffer(nil, maxLogLineBytes); lines.Scan(); {
+		if line := logline.Parse(lines.Text()); !line.Time.IsZero() {
+			columns := strings.SplitN(line.Text, "\t", 4) // time, level, logger, and the rest
+			if isInside = len(columns) == 4 && columns[2] == worker.TrainerLogName; isInside {
+				entry = columns[3]
+			}
+		} else if isInside && len(entry) < maxTrainerErrorBytes && !strings.Contains(entry, "\t{") { // the fields come last
+			entry += "\n" + line.Text
+		}
+	}
+	message, fields, _ := strings.Cut(entry, "\t{")
+	var cause struct {
+		Error string `json:"error"`
+	}
+	if json.Unmarshal([]byte("{"+fields), &cause) == nil && cause.Error != "" {
+		message += ": " + cause.Error
+	}
+	return strings.TrimPrefix(message, "warning: ")
+}

@@ -1,0 +1,143 @@
+package launch
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// jobRecord is what the next job of a launch needs to know of the last one.
+type jobRecord struct {
+	ID      string
+	Options []string // for sbatch
+	// Env has the variables that select programs and libraries. Others may be secrets, so OtherVariables
+	// has only their names.
+	Env, OtherVariables []string
+	Progress            uint64 // versions and updates, when a job was last halted
+	IdleJobs            int    // consecutive time limits without progress
+}
+
+// maxIdleJobs is how often in a row a job may reach its time limit without an update.
+const maxIdleJobs = 3
+
+var (
+	recordedVariablePattern = regexp.MustCompile(`^(PATH|LD_LIBRARY_PATH|PYTHON(PATH|HOME|USERBASE|NOUSERSITE)|VIRTUAL_ENV|CONDA_PREFIX|` +
+		`(CUDA|HF|TORCH|XDG_CACHE)_HOME|HF_HUB_OFFLINE|(NCCL|GLOO)_SOCKET_IFNAME|(OMP|MKL|OPENBLAS)_NUM_THREADS)=`)
+	// sessionVariablePattern matches what Slurm, a terminal or a shell sets by itself.
+	sessionVariablePattern = regexp.MustCompile(`^(SLURM|SBATCH_|SQUEUE_|SRUN_|SSH_|XDG_|LC_|TMUX|TERM|BASH_|VIRTUAL_ENV|_|\w+_VISIBLE_DEVICES=|` +
+		`(GPU_DEVICE_ORDINAL|ENVIRONMENT|HOSTNAME|TMPDIR|PWD|OLDPWD|SHLVL|DISPLAY|PS1)=)`)
+)
+
+// takeEnvironment records the variables of this process, except those that the launch provides.
+func (r *jobRecord) takeEnvironment(own Environment) {
+	r.Env, r.OtherVariables = nil, nil
+	for _, variable := range os.Environ() {
+		switch name, _, _ := strings.Cut(variable, "="); {
+		case slices.Contains(own.Secrets, name) || slices.Contains(own.Env, variable):
+		case recordedVariablePattern.MatchString(variable):
+			r.Env = append(r.Env, variable)
+		case !sessionVariablePattern.MatchString(variable):
+			r.OtherVariables = append(r.OtherVariables, name)
+		}
+	}
+}
+
+// buildEnvironment returns the environment for sbatch, and the names of the variables that it lacks.
+func (r *jobRecord) buildEnvironment() (env, missing []string) {
+	env = slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		return len(r.Env) > 0 && recordedVariablePattern.MatchString(variable) || len(r.Options) > 0 && strings.HasPrefix(variable, "SBATCH_")
+	})
+	for _, name := range r.OtherVariables {
+		if _, isSet := os.LookupEnv(name); !isSet {
+			missing = append(missing, name)
+		}
+	}
+	return append(env, r.Env...), missing
+}
+
+var fieldPattern = regexp.MustCompile(`(?:^|\s)([A-Z][\w/:]*)=`)
+
+// parseFields reads the output of scontrol show, whose values may have spaces.
+func parseFields(text string) map[string]string {
+	fields := map[string]string{}
+	for _, at := range slices.Backward(fieldPattern.FindAllStringSubmatchIndex(text, -1)) {
+		fields[text[at[2]:at[3]]], text = strings.TrimSpace(text[at[1]:]), text[:at[0]]
+	}
+	return fields
+}
+
+// readFields returns what Slurm knows of a job or a machine, or nothing if it does not answer.
+func readFields(ctx context.Context, entity, name string) map[string]string {
+	var out bytes.Buffer
+	if name == "" || runProgram(ctx, nil, &out, "scontrol", "show", entity, name) != nil {
+		return nil
+	}
+	return parseFields(out.String())
+}
+
+// optionsByField are the options of sbatch that do not depend on the number of workers.
+var optionsByField = map[string]string{
+	"JobName": "job-name", "Partition": "partition", "TimeLimit": "time", "Account": "account", "QOS": "qos", "Reservation": "reservation",
+	"Features": "constraint", "ExcNodeList": "exclude", "MinMemoryNode": "mem", "MinMemoryCPU": "mem-per-cpu", "CPUs/Task": "cpus-per-task",
+	"TresPerNode": "gres", "NtasksPerN:B:S:C": "ntasks-per-node", "Licenses": "licenses", "Nice": "nice", "WorkDir": "chdir",
+	"MailUser": "mail-user", "MailType": "mail-type", "Comment": "comment",
+}
+
+func listJobOptions(fields map[string]string) (options []string) {
+	for _, field := range listSortedKeys(optionsByField) {
+		option, value := optionsByField[field], fields[field]
+		switch option {
+		case "ntasks-per-node":
+			value, _, _ = strings.Cut(value, ":")
+		case "gres":
+			value = strings.NewReplacer("gres:", "", "gres/", "").Replace(value)
+		}
+		if !slices.Contains([]string{"", "0", "(null)", "N/A", "Partition_Limit"}, value) {
+			options = append(options, "--"+option+"="+value)
+		}
+	}
+	return options
+}
+
+// recordJob notes the job of this process. The error is a *Failure if the job must not run.
+func (l *Launch) recordJob(ctx context.Context) error {
+	s, err := l.readSubmission()
+	if err != nil {
+		return err
+	}
+	r, id := &s.Slurm, os.Getenv("SLURM_JOB_ID")
+	if r.ID != id && readFields(ctx, "job", r.ID)["JobState"] == "RUNNING" {
+		return fmt.Errorf("job %s runs %s already", r.ID, l.Name)
+	}
+	text, _ := os.ReadFile(l.joinPath(signalsFolder, progressSignal)) // it is missing if no node had started
+	progress, _ := strconv.ParseUint(string(text), 10, 64)
+	r.countRestart(id, progress, slices.Contains(l.readSignals(), haltSignal))
+	r.Options = listJobOptions(readFields(ctx, "job", id))
+	r.takeEnvironment(l.Environment)
+	if err := l.saveSubmission(s); err != nil {
+		return err
+	}
+	if r.IdleJobs >= maxIdleJobs {
+		return &Failure{fmt.Sprintf("job %s has reached its time limit %d times without an update: see weir logs %s; "+
+			"if a round needs longer, continue with sbatch --time=LIMIT %s", id, r.IdleJobs, l.quotePath(), l.quotePath(jobFile))}
+	}
+	if _, err := l.formatSecrets(); err != nil {
+		return &Failure{err.Error()}
+	}
+	return l.reopenResults()
+}
+
+// countRestart notes that a job starts. A preemption or a lost machine is not the job's fault.
+func (r *jobRecord) countRestart(id string, progress uint64, wasHalted bool) {
+	if id != r.ID || progress > r.Progress {
+		r.IdleJobs = 0
+	} else if wasHalted {
+		r.IdleJobs++
+	}
+	r.ID, r.Progress = id, max(r.Progress, progress)
+}

@@ -1,0 +1,108 @@
+package launch
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/service/bundle"
+)
+
+// Under Slurm, all processes keep their files in the launch's folder, which every machine must see.
+const (
+	projectFolder = "project"
+	stateFolder   = "state"
+	jobLogFile    = "job.log"
+	binaryFile    = "weir" // a link to the weir that made the launch
+)
+
+// jobScript has one task for each worker. The nodes run beside the first tasks.
+const jobScript = `#!/bin/bash
+# Runs %[1]s, and puts its results into a run folder. Submitted again, or requeued, it continues the run.
+#SBATCH --job-name=%[2]s
+#SBATCH --dependency=singleton
+#SBATCH --requeue
+#SBATCH --signal=B:USR1@120
+#SBATCH --open-mode=append
+%[3]sset -u -o pipefail
+dir=%[4]s
+weir=$dir/weir
+tasks=(srun --ntasks=%[5]d --cpus-per-task="$SLURM_CPUS_PER_TASK" --kill-on-bad-exit)
+
+# Before the time limit the workers deliver their rounds. Then the job returns to the queue.
+requeue=
+trap 'requeue=yes; touch "$dir/%[6]s"' USR1
+# When Slurm preempts or cancels the job, it signals the tasks too. This shell only has to wait for them.
+trap : TERM
+
+"${tasks[@]}" "$weir" launch step probe "$dir" | "$weir" launch step place "$dir" || exit
+[[ $requeue ]] || "${tasks[@]}" "$weir" launch step task "$dir" &
+while kill -0 $! 2>/dev/null; do
+	wait $! # a signal interrupts this
+done
+[[ ! $requeue ]] || exec scontrol requeue "$SLURM_JOB_ID"
+exec "$weir" launch step end "$dir"
+`
+
+func (l *Launch) nameJob() string { return "weir-" + l.Name + "-" + l.ID }
+
+// writeSlurmFiles unpacks the project, and writes the job.
+func (l *Launch) writeSlurmFiles(project Project) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	dir := l.joinPath(projectFolder)
+	err = errors.Join(os.Symlink(self, l.joinPath(binaryFile)), os.MkdirAll(filepath.Join(dir, bundle.FilesFolder), 0o700))
+	if err != nil {
+		return err
+	}
+	err = pipeData(project.write, func(r io.Reader) error { return extractEntries(r, dir, true) })
+	if err = errors.Join(err, writeIndex(dir)); err != nil {
+		return err
+	}
+	return l.writeJobScript()
+}
+
+func (l *Launch) writeJobScript() error {
+	dir, err := filepath.Abs(l.Dir)
+	if err != nil {
+		return err
+	}
+	if strings.ContainsAny(dir, "\"\\\n") {
+		return console.Usagef("%q: Slurm cannot name this folder: choose another --out", dir)
+	}
+	log := strings.ReplaceAll(filepath.Join(dir, jobLogFile), "%", "%%")
+	options := []string{`--output="` + log + `"`, fmt.Sprint("--ntasks=", len(l.Plan.Workers)), fmt.Sprint("--cpus-per-task=", l.Needs.CPUs)}
+	if l.Needs.GPUs > 0 {
+		options = append(options, fmt.Sprint("--gpus-per-task=", l.Needs.GPUs))
+	}
+	if memory := l.Needs.WorkerMemory; memory > 0 && !slices.ContainsFunc(l.SbatchOptions, memoryOptionPattern.MatchString) {
+		// In the worst case all nodes run in one task.
+		options = append(options, fmt.Sprintf("--mem-per-cpu=%dM", (memory+int64(l.Nodes)*l.Needs.NodeMemory)/int64(l.Needs.CPUs)+1))
+	}
+	var lines strings.Builder
+	for _, option := range append(options, l.SbatchOptions...) {
+		fmt.Fprintf(&lines, "#SBATCH %s\n", option)
+	}
+	script := fmt.Sprintf(jobScript, l.Name, l.nameJob(), lines.String()+l.formatSetup(), display.ShellQuote(dir), len(l.Plan.Workers),
+		signalsFolder+"/"+haltSignal)
+	return os.WriteFile(l.joinPath(jobFile), []byte(script), 0o777)
+}
+
+var (
+	memoryOptionPattern = regexp.MustCompile(`(^|\s)--mem(-per-gpu)?[= ]`) // sbatch refuses these beside --mem-per-cpu
+	taskCountPattern    = regexp.MustCompile(`(?m)^(#SBATCH|tasks=\(srun) --ntasks=\d+`)
+)
+
+// resizeJobScript changes only the number of tasks, so that the user's edits of the script last.
+func (l *Launch) resizeJobScript(script []byte) error {
+	return os.WriteFile(l.joinPath(jobFile), taskCountPattern.ReplaceAll(script, fmt.Append(nil, "$1 --ntasks=", len(l.Plan.Workers))), 0o777)
+}

@@ -1,0 +1,117 @@
+package launch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/coordinator/web"
+)
+
+// notePrinter prints each note when it appears, and not again while it lasts.
+type notePrinter struct {
+	out  io.Writer
+	last []string
+}
+
+func (p *notePrinter) print(notes ...string) {
+	var keys []string
+	for _, note := range notes {
+		key := durationPattern.ReplaceAllString(note, "")
+		if keys = append(keys, key); !slices.Contains(p.last, key) {
+			fmt.Fprintf(p.out, "weir: %s\n", maskLines(note))
+		}
+	}
+	p.last = keys
+}
+
+// maskLines keeps text from other machines from moving the cursor.
+func maskLines(text string) string {
+	lines := strings.Split(strings.ReplaceAll(text, "\t", "  "), "\n")
+	for i := range lines {
+		lines[i] = display.ReplaceUnprintable(lines[i])
+	}
+	return strings.Join(lines, "\n")
+}
+
+// maxWaitInterval is the time between two observations of a long run.
+const maxWaitInterval = 15 * time.Second
+
+// chooseWaitInterval spares the cluster during a long run, and adds little to a short one.
+func chooseWaitInterval(began time.Time) time.Duration {
+	return min(pollInterval+time.Since(began)/20, maxWaitInterval)
+}
+
+// Wait shows a launch's progress until its run has ended. The error is a *Failure if it has not ended well.
+func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, formatProgress func(web.Status) string) error {
+	notes := notePrinter{out: term.Err}
+	var lastAnswer, lastLine time.Time
+	hasShownErrors := false
+	for began := time.Now(); ; {
+		s, err := l.observeSettled(ctx, term, b)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case errors.As(err, new(unreachableError)) && time.Since(lastAnswer) < maxSilence:
+			s.Notes = []string{err.Error()}
+		case err != nil:
+			return err
+		default:
+			lastAnswer = time.Now()
+		}
+		if s.Status != nil {
+			for _, alarm := range s.Status.Alarms {
+				if s.Notes = append(s.Notes, alarm.Text); alarm.Kind == web.FailingClient && !hasShownErrors && s.Stage == Running {
+					hasShownErrors = true
+					printCurrentTrainerErrors(ctx, term.Err, b.CopyLogs)
+				}
+			}
+		} else if len(s.Notes) == 0 && s.Stage == Running && l.Nodes > 0 && time.Since(began) > schedulingTimeout &&
+			time.Since(lastLine) > 2*maxWaitInterval {
+			s.Notes = []string{"no node answers: see weir logs " + display.ShellQuote(l.Dir)}
+		}
+		switch notes.print(s.Notes...); {
+		case s.Stage == Failed:
+			return &Failure{maskLines(s.Why)}
+		case s.Stage == Finished:
+			return nil
+		case s.Status != nil && time.Since(lastLine) >= display.ProgressLineInterval:
+			lastLine = time.Now()
+			fmt.Fprintf(term.Err, "%s: %s\n", l.Name, display.ReplaceUnprintable(formatProgress(*s.Status)))
+		}
+		if err := sleep(ctx, chooseWaitInterval(began)); err != nil {
+			return err
+		}
+	}
+}
+
+// observeSettled does not take the stopped workers of a resize for a failure.
+func (l *Launch) observeSettled(ctx context.Context, term console.Terminal, b Backend) (s State, err error) {
+	if err := l.reload(); err != nil {
+		return s, err
+	}
+	if s, err = b.Observe(ctx); err == nil && s.Stage == Failed {
+		err = l.WithLock(ctx, term, func() (err error) {
+			s, err = b.Observe(ctx)
+			return err
+		})
+	}
+	return s, err
+}
+
+func printCurrentTrainerErrors(ctx context.Context, out io.Writer, copyLogs func(context.Context, string) error) {
+	dir, err := os.MkdirTemp("", "weir-logs-")
+	if err != nil {
+		return
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // in the system's temporary folder
+	_ = copyLogs(ctx, dir)  // the logs that have arrived may have the error
+	PrintTrainerErrors(out, dir)
+}

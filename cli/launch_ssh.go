@@ -1,0 +1,110 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"weir/cli/console"
+	"weir/cli/internal/display"
+	"weir/cli/internal/launch"
+	"weir/config"
+)
+
+type launchSSHCmd struct {
+	Config   string   `arg:"" builtin:"" help:"The config of the run, a YAML file."`
+	Machines []string `arg:"" help:"An ssh destination or alias for each worker, such as ada@10.0.0.1. The first ones run the nodes too; DESTINATION=ADDRESS says where the others reach such a machine."`
+	Set      []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key. May be repeated."`
+	Nodes    int      `placeholder:"N" help:"Number of coordinator nodes (default: 3, or 1 with fewer machines)."`
+	Name     string   `placeholder:"NAME" help:"Name of the launch (default: that of the run)."`
+	Out      string   `placeholder:"DIR" help:"Folder for the launch (default: launches/NAME), or for the files of scripts/cluster."`
+	GPUs     int      `name:"gpus" placeholder:"N" help:"GPUs of each worker."`
+	Port     int      `placeholder:"N" help:"The first of four ports in a row for each node (default: 7001, 4222, 6222 and 8080)."`
+	Data     string   `placeholder:"DIR" help:"Folder of the data sets on the machines, absolute or in the home folder."`
+	shellFlags
+}
+
+func (launchSSHCmd) Help() string {
+	return `With no other flags than --set, --nodes and --out, the command also writes cluster.yaml, hosts and keys for scripts/cluster,
+into the current folder. With --out it then writes only those.
+
+Example:
+
+  weir launch ssh train.yaml gpu1 gpu2 gpu3 --setup '. ~/venv/bin/activate'
+  weir launch start launches/train`
+}
+
+// Run writes a launch. A command line that release 0.5.0 accepted writes the files that it did.
+func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
+	if c.Nodes == 0 {
+		if c.Nodes = 1; len(c.Machines) >= 3 {
+			c.Nodes = 3
+		}
+	}
+	machines, err := launch.ResolveMachines(ctx, c.Machines, c.Nodes)
+	if err != nil {
+		return err
+	}
+	if c.Name+c.Data != "" || c.GPUs != 0 || c.Port != 0 || len(c.Env)+len(c.Secret)+len(c.Setup) > 0 ||
+		slices.ContainsFunc(c.Machines, func(m string) bool { return strings.Contains(m, "=") }) {
+		return c.writeLaunch(term, machines)
+	}
+	if err := c.writeScriptFiles(term, machines); err != nil || c.Out != "" {
+		return err
+	}
+	fmt.Fprintln(term.Out, "or, without that script:")
+	if err := c.writeLaunch(console.Terminal{Out: term.Out, Err: io.Discard}, machines); err != nil {
+		fmt.Fprintf(term.Err, "weir: warning: there is no new launch: %v\n", err)
+	}
+	return nil
+}
+
+func (c *launchSSHCmd) writeLaunch(term console.Terminal, machines []launch.Machine) (err error) {
+	if c.Port < 0 || c.Port > math.MaxUint16-3 {
+		return console.Usagef("--port %d: must be between 1 and %d", c.Port, math.MaxUint16-3)
+	}
+	s := launch.Spec{Kind: launch.SSHRun, Nodes: c.Nodes, Data: c.Data, Machines: machines, FirstPort: c.Port}
+	if s.Environment, err = c.newEnvironment(); err != nil {
+		return err
+	}
+	run := launchRunFlags{
+		Config: c.Config, modelFlags: modelFlags{Set: c.Set, Workers: len(machines)},
+		launchFlags: launchFlags{Name: c.Name, Out: c.Out, CPUs: 1, GPUs: c.GPUs},
+	}
+	_, plan, project, err := run.planRun(term, &s)
+	if err != nil {
+		return err
+	}
+	s.Needs = launch.Needs{GPUs: c.GPUs, AssignsDevices: s.Needs.AssignsDevices} // a worker has its whole machine
+	return run.createLaunch(term, s, plan, project)
+}
+
+func (c *launchSSHCmd) writeScriptFiles(term console.Terminal, machines []launch.Machine) error {
+	cfg, err := config.Load(c.Config, c.Set)
+	if err != nil {
+		return err
+	}
+	describeLaunchedRun(term, cfg)
+	dir, file := cmp.Or(c.Out, "."), c.Config
+	plan, err := launch.NewPlan("", c.Nodes, len(machines), cfg.Clients.CountExpected())
+	if err == nil {
+		err = launch.WriteScriptFiles(term, dir, plan, machines)
+	}
+	if err == nil && dir != "." {
+		file, err = filepath.Abs(file)
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(term.Out, "wrote cluster.yaml, hosts and keys in %s\nnext, there: scripts/cluster start --config %s", dir, display.ShellQuote(file))
+	for _, set := range c.Set {
+		fmt.Fprint(term.Out, " --set ", display.ShellQuote(set))
+	}
+	_, err = fmt.Fprintln(term.Out)
+	return err
+}
