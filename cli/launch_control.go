@@ -116,7 +116,10 @@ func (c *launchFetchCmd) fetchResultsLocked(
 			fmt.Fprintf(term.Err, "weir: the sweep is in %s\n", out)
 		}
 	} else if err = b.Fetch(ctx, incoming, stage); runfolder.PathExists(incoming, "") && ctx.Err() == nil {
-		if errors.As(err, &missing) {
+		if errors.As(err, &missing) && launch.IsSameFile(out, l.ReadResults().Dir) && hasFetchedAll(l) {
+			fmt.Fprintf(term.Err, "weir: a machine does not answer, but %s has all results already\n", out)
+			return out, os.RemoveAll(incoming)
+		} else if missing != nil {
 			fmt.Fprintf(term.Err, "weir: warning: some results are missing; repeat this command when their machines answer:\n%v\n", err)
 			err = nil
 		}

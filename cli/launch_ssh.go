@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"math"
 	"path/filepath"
 	"slices"
@@ -58,7 +57,7 @@ func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	fmt.Fprintln(term.Out, "or, without that script:")
-	if err := c.writeLaunch(console.Terminal{Out: term.Out, Err: io.Discard}, machines); err != nil {
+	if err := c.writeLaunch(term, machines); err != nil {
 		fmt.Fprintf(term.Err, "weir: warning: there is no new launch: %v\n", err)
 	}
 	return nil
@@ -89,7 +88,9 @@ func (c *launchSSHCmd) writeScriptFiles(term console.Terminal, machines []launch
 	if err != nil {
 		return err
 	}
-	describeLaunchedRun(term, cfg)
+	if c.Out != "" { // otherwise the launch does
+		describeLaunchedRun(term, cfg)
+	}
 	dir, file := cmp.Or(c.Out, "."), c.Config
 	plan, err := launch.NewPlan("", c.Nodes, len(machines), cfg.Clients.CountExpected())
 	if err == nil {
@@ -101,7 +102,8 @@ func (c *launchSSHCmd) writeScriptFiles(term console.Terminal, machines []launch
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(term.Out, "wrote cluster.yaml, hosts and keys in %s\nnext, there: scripts/cluster start --config %s", dir, display.ShellQuote(file))
+	fmt.Fprintf(term.Out, "wrote cluster.yaml, hosts and keys in %s\nnext, there: scripts/cluster start --config %s", dir,
+		display.ShellQuote(file))
 	for _, set := range c.Set {
 		fmt.Fprint(term.Out, " --set ", display.ShellQuote(set))
 	}

@@ -170,6 +170,9 @@ type stepEndCmd struct{ launchFetchCmd }
 // Run makes the run folder at the end of a job, and gives the job its exit status.
 func (c *stepEndCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
+		if l.RequeueBrokenJob(ctx) {
+			return nil
+		}
 		return c.reportOutcome(ctx, term, l, b, l.CheckLastJob())
 	})
 }

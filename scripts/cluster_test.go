@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -75,7 +76,7 @@ func TestClusterDryRun_Long(t *testing.T) {
 	if got.String() != string(want) {
 		t.Errorf("got\n%s\nwant\n%s", got.String(), want)
 	}
-	if strings.Contains(got.String(), "keys/worker-2 ada@h1") || strings.Contains(got.String(), "keys/node-1 h2") {
+	if regexp.MustCompile(`tar -C keys .*(worker-2.* ada@h1|node-1.* h2) `).MatchString(got.String()) {
 		t.Error("a machine gets keys that are not its own")
 	}
 	if !strings.Contains(got.String(), "-chf - ./.gitignore ./hosts './my lib/net.py' ./parts/a.json ./train.py |") {
@@ -128,10 +129,10 @@ func TestClusterRefuses(t *testing.T) {
 	}
 }
 
-// TestCluster_Long runs the script against machines that are folders: testdata/bin has an ssh and an scp
-// that know no others.
-func TestCluster_Long(t *testing.T) {
-	suite.Long(t)
+// TestCluster_Full runs the script against machines that are folders: testdata/bin has an ssh and an scp
+// that know no others. For each change, launchlab/contract.py starts and stops processes over a real sshd.
+func TestCluster_Full(t *testing.T) {
+	suite.Full(t)
 	machines := t.TempDir()
 	bin, err := filepath.Abs("testdata/bin")
 	if err != nil {
@@ -346,6 +347,45 @@ func TestClusterAddsAndRemovesWorkers_Full(t *testing.T) {
 	b.run(t, "remove", "worker-1", "--config", "run.yaml")
 	awaitRounds("h3/weir/worker-3.log", awaitRounds("h3/weir/worker-3.log", 0))
 	if out := b.run(t, "status"); strings.Contains(out, "worker-1") || strings.Count(out, "runs, process") != 3 {
+		t.Errorf("status:\n%s", out)
+	}
+}
+
+// A resize sends the run's own project, and one that is refused stops nobody.
+func TestClusterResizeHarmsNoRun_Full(t *testing.T) {
+	suite.Full(t)
+	machines := bash{dir: t.TempDir()}
+	b := newBash(t, "cluster", "WEIR="+binary(t), "MACHINES="+machines.dir, pathWithWeir(t))
+	const problem = `{"A": [[[1]], [[1]], [[1]], [[1]]], "c": [[1], [2], [3], [4]], "theta0": [0]}`
+	b.write(t, "p.json", problem)
+	b.write(t, "run.yaml", "problem: {kind: quadratic, file: p.json}\nclients: {count: 4, speed: {kind: fixed, median: 200ms}}\n")
+	b.write(t, "hosts", "coordinator node-1 h1\nworker worker-1 h1 --emulate\nworker worker-2 h2 --emulate\n")
+	b.write(t, "cluster.yaml", local)
+	t.Cleanup(func() { b.command("stop").Run() }) //nolint:errcheck // it may have ended
+	with := func(args ...string) []string { return append(args, "--config", "run.yaml", "--insecure") }
+	if out := b.run(t, with("start", "--set", "stop.versions=100000", "--setup", "echo yes >prepared")...); !strings.Contains(out,
+		"policy: ") {
+		t.Errorf("start does not describe the run:\n%s", out)
+	}
+	b.write(t, "p.json", strings.Replace(problem, "4", "5", 1))
+	b.run(t, with("add", "h3")...)
+	b.run(t, with("start")...)
+	machines.requireFiles(t, map[string]string{"h1/weir/p.json": problem, "h3/weir/p.json": problem, "h3/prepared": "yes\n"})
+
+	b.write(t, "lost", "worker worker-2 h2\n")
+	b.run(t, "stop", "--hosts", "lost")
+	if err := os.RemoveAll(filepath.Join(machines.dir, "h2")); err != nil {
+		t.Fatal(err)
+	}
+	machines.write(t, "h2", "") // ssh cannot enter a file
+	before, _ := b.command("status").Output()
+	out, err := b.command(with("remove", "worker-2")...).CombinedOutput()
+	if after, _ := b.command("status").Output(); err == nil || !strings.Contains(string(out), "--force") ||
+		string(after) != string(before) {
+		t.Errorf("remove: %v\n%s\nbefore:\n%s\nafter:\n%s", err, out, before, after)
+	}
+	b.run(t, with("remove", "worker-2", "--force")...)
+	if out := b.run(t, "status"); strings.Count(out, "runs, process") != 3 {
 		t.Errorf("status:\n%s", out)
 	}
 }

@@ -144,7 +144,8 @@ func TestLargeBundles(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(dir, "run.yaml")
-	if got, err := ListFilesForSites(file, cfg, func(path string) bool { return path == large }); err != nil || len(got) != 1 {
+	b, err := PackForLaunch(file, cfg, Selection{IsExcluded: func(path string) bool { return path == large }})
+	if got := b.ListPaths(); err != nil || len(got) != 1 {
 		t.Errorf("without the large file: %q, %v", got, err)
 	}
 	_, err = Pack(file, cfg)

@@ -35,8 +35,13 @@ func PackForLaunch(file string, cfg config.Config, s Selection) (Bundle, error) 
 	if err != nil {
 		return b, err
 	}
-	b.Files = slices.DeleteFunc(b.Files, func(f File) bool { return f.sourcePath == s.Model && f.Size > maxContentBytes })
 	b.dropExcluded(s.IsExcluded)
+	isModel := func(f File) bool { return f.sourcePath == s.Model && !f.Link }
+	if slices.ContainsFunc(b.Files, isModel) && totalSize(b.Files) <= maxContentBytes { // it travels as any other file
+		s.Model = ""
+		return PackForLaunch(file, cfg, s)
+	}
+	b.Files = slices.DeleteFunc(b.Files, isModel)
 	if err := cmp.Or(checkSizeLimits(root, b.Files), b.copyLinkedCode(root, s)); err != nil {
 		return b, err
 	}

@@ -82,7 +82,8 @@ func extractEntries(r io.Reader, dir string, allowsLinks bool) error {
 			return err
 		case err != nil:
 			return err
-		case h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeDir && (h.Typeflag != tar.TypeSymlink || !allowsLinks), !filepath.IsLocal(h.Name):
+		case h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeDir && (h.Typeflag != tar.TypeSymlink || !allowsLinks),
+			!filepath.IsLocal(h.Name):
 			return fmt.Errorf("archive entry %q has a path or file type that is not allowed", h.Name)
 		}
 		if err := extractEntry(archive, h, filepath.Join(dir, h.Name)); err != nil {

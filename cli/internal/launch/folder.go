@@ -124,7 +124,8 @@ func ConvertName(run string) (string, error) {
 // holds another launch, and changes nothing in one that holds the same.
 func Create(dir string, s Spec, p Plan, project Project) (*Launch, error) {
 	s.Project, s.Source = project.digest, project.source
-	l := &Launch{Dir: dir, Format: specFormat, Spec: s, Plan: p, MaxWorkers: len(p.Workers), Trainer: project.trainer, StartModel: project.startModel}
+	l := &Launch{Dir: dir, Format: specFormat, Spec: s, Plan: p, MaxWorkers: len(p.Workers)}
+	l.Trainer, l.StartModel = project.trainer, project.startModel
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 { // a folder that cannot be read cannot be written either
 		old, err := Open(dir)
 		if errors.Is(err, errLaterFormat) {
@@ -164,11 +165,14 @@ func (l *Launch) writeFiles(project Project) error {
 	if err := os.WriteFile(l.joinPath(".gitignore"), []byte("*\n"), 0o600); err != nil { // the folder holds keys
 		return err
 	}
-	write := l.writeKubernetesFiles
-	if l.Kind == SlurmRun {
+	var write func(Project) error
+	switch l.Kind {
+	case SlurmRun:
 		write = l.writeSlurmFiles
-	} else if l.Kind == SSHRun {
+	case SSHRun:
 		write = l.writeSSHFiles
+	default:
+		write = l.writeKubernetesFiles
 	}
 	if err := os.WriteFile(l.joinPath(leftOutFile), []byte(strings.Join(append(project.leftOut, ""), "\n")), 0o666); err != nil {
 		return err

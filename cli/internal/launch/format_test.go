@@ -9,8 +9,10 @@ import (
 
 func TestOnlyALaterFormatIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	for text, want := range map[string]error{`{"ID": "a"}`: nil, `{"Format": 1}`: nil, `{"Format": 2}`: nil,
-		`{"Format": 3, "ID": 7}`: errLaterFormat} {
+	for text, want := range map[string]error{
+		`{"ID": "a"}`: nil, `{"Format": 1}`: nil, `{"Format": 2}`: nil,
+		`{"Format": 3, "ID": 7}`: errLaterFormat,
+	} {
 		if err := os.WriteFile(filepath.Join(dir, SpecFile), []byte(text), 0o666); err != nil {
 			t.Fatal(err)
 		}

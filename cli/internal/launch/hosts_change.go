@@ -32,7 +32,8 @@ func (h *Hosts) checkEnvironment(ctx context.Context, processes []Process) error
 			return p.Role == workerRole && !strings.Contains(strings.Join(p.Flags, " "), "problem")
 		})
 		// A relative path is a file of the project, and so may be a path in the machine's folder.
-		if needsTrainer && trainer != "" && (path.IsAbs(trainer) && !strings.Contains(trainer, h.Dir+"/") || !strings.Contains(trainer, "/")) {
+		if needsTrainer && trainer != "" && (path.IsAbs(trainer) && !strings.Contains(trainer, h.Dir+"/") ||
+			!strings.Contains(trainer, "/")) {
 			command = fmt.Sprintf("command -v %s || { echo %s >&2; exit 1; }", words.ShellQuote(trainer), words.ShellQuote(
 				"has no "+trainer+" for problem.command: activate its environment, as in --setup '. ~/venv/bin/activate'"))
 		}
@@ -122,9 +123,10 @@ func (h *Hosts) stopProcesses(ctx context.Context, processes []Process, out io.W
 	for _, role := range []string{workerRole, nodeRole} {
 		var roleErr error
 		for _, command := range []string{signal, await} {
-			roleErr = cmp.Or(roleErr, h.visitMachines(selectRole(processes, role), out, func(machine string, own []Process, out io.Writer) error {
+			visitErr := h.visitMachines(selectRole(processes, role), out, func(machine string, own []Process, out io.Writer) error {
 				return h.runRemotely(ctx, machine, nil, out, "cd "+h.Dir+" 2>/dev/null || exit 0; "+loopOver(own, command))
-			}))
+			})
+			roleErr = cmp.Or(roleErr, visitErr)
 		}
 		err = errors.Join(err, roleErr)
 	}
@@ -153,12 +155,14 @@ func (h *Hosts) checkChange(in inspection, c workerChange) ([]Move, error) {
 		switch isRemoved := !slices.Contains(listIDs(c.next), s.ID); {
 		case s.err == nil || s.Role == nodeRole: // a node gets the new keys with its next start
 		case isRemoved && h.settings.IsPrivate:
-			return nil, fmt.Errorf("%s has its clients' privacy accounts, so they cannot move while its machine does not answer: %w", s.ID, s.err)
+			return nil, fmt.Errorf("%s has its clients' privacy accounts, so they cannot move while its machine does not answer: %w",
+				s.ID, s.err)
 		case isRemoved && c.isForced:
 			moves = slices.DeleteFunc(moves, func(m Move) bool { return m.From == s.ID })
 			fmt.Fprintf(h.Term.Err, "weir: warning: the clients of %s continue without their state\n", s.ID)
 		case !c.isForced || slices.ContainsFunc(moves, func(m Move) bool { return m.From == s.ID }):
-			return nil, fmt.Errorf("%w\nnothing is changed: if that machine is lost, remove %s with --force, without its clients' state", s.err, s.ID)
+			return nil, fmt.Errorf("%w\nnothing is changed: if that machine is lost, remove %s with --force, without its clients' state",
+				s.err, s.ID)
 		default: // a second lost worker, which is removed next
 			moves = slices.DeleteFunc(moves, func(m Move) bool { return m.To == s.ID })
 		}
@@ -237,8 +241,10 @@ func (h *Hosts) moveClients(ctx context.Context, processes []Process, moves []Mo
 		if from < 0 || to < 0 {
 			continue
 		}
-		files := h.newRemoteInput(ctx, processes[from].Machine, fmt.Sprintf("./weir launch step hand-over %s/%s %s", h.runDir, m.From, m.Clients))
-		if err := h.runRemotely(ctx, processes[to].Machine, files, nil, h.inDir("./weir launch step receive "+h.runDir+"/"+m.To)); err != nil {
+		files := h.newRemoteInput(ctx, processes[from].Machine,
+			fmt.Sprintf("./weir launch step hand-over %s/%s %s", h.runDir, m.From, m.Clients))
+		if err := h.runRemotely(ctx, processes[to].Machine, files, nil,
+			h.inDir("./weir launch step receive "+h.runDir+"/"+m.To)); err != nil {
 			return fmt.Errorf("moving clients from %s to %s: %w", m.From, m.To, err)
 		}
 	}

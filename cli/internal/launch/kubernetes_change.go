@@ -129,7 +129,8 @@ func (k *kubernetes) checkChangeable(ctx context.Context, command string) (obser
 			return nil, errors.New(p.describeLoss())
 		}
 		if machine := p.Spec.Machine; p.isRunning() && !answers[machine] { // Kubernetes needs a minute to notice a loss
-			if err := k.runKubectl(ctx, nil, nil, "logs", p.Metadata.Name, "--container="+mainContainer, "--tail=1", requestTimeoutFlag); err != nil {
+			if err := k.runKubectl(ctx, nil, nil, "logs", p.Metadata.Name, "--container="+mainContainer, "--tail=1",
+				requestTimeoutFlag); err != nil {
 				return nil, fmt.Errorf("the machine %s of %s does not answer, so nothing is changed: %w", machine, p.Metadata.Name, err)
 			}
 			answers[machine] = true
@@ -179,7 +180,11 @@ func (k *kubernetes) Scale(ctx context.Context, r Resize) error {
 		if err := k.moveClients(ctx, movesBack); err != nil {
 			return err
 		}
-		return k.applyPlan(ctx, &old)
+		err := k.applyPlan(ctx, &old)
+		for _, id := range k.Plan.listWorkerNames(resized.MaxWorkers)[old.MaxWorkers:] { // these workers have never run
+			err = errors.Join(err, k.runKubectl(ctx, nil, nil, "delete", "pvc", k.nameClaim(id), "--ignore-not-found", podEndTimeoutFlag))
+		}
+		return err
 	})
 }
 
@@ -197,7 +202,8 @@ func (k *kubernetes) applyPlan(ctx context.Context, l *Launch) error {
 	if err := k.applyObjects(ctx, withoutJobs); err != nil {
 		return err
 	}
-	if err := k.runKubectl(ctx, nil, nil, "rollout", "status", "statefulset/"+k.nameNodeSet(), "--timeout="+changeTimeout.String()); err != nil {
+	if err := k.runKubectl(ctx, nil, nil, "rollout", "status", "statefulset/"+k.nameNodeSet(),
+		"--timeout="+changeTimeout.String()); err != nil {
 		return err
 	}
 	if err := k.applyObjects(ctx, m.objects); err != nil {

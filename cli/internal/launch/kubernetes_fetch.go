@@ -101,7 +101,8 @@ func (k *kubernetes) Fetch(ctx context.Context, dir string, stage Stage) error {
 	if k.Kind == KubernetesSweep {
 		return k.fetchSweep(ctx, o, dir, stage)
 	}
-	if err := errors.Join(k.writeOrigin(dir, "project", podProject), k.fetchLogs(ctx, o, filepath.Join(dir, local.FetchedFolder))); err != nil {
+	if err := errors.Join(k.writeOrigin(dir, "project", podProject),
+		k.fetchLogs(ctx, o, filepath.Join(dir, local.FetchedFolder))); err != nil {
 		return err
 	}
 	if err := k.fetchRecords(ctx, o, dir, recordTimeouts[stage]); err != nil {
@@ -113,7 +114,8 @@ func (k *kubernetes) Fetch(ctx context.Context, dir string, stage Stage) error {
 // fetchWorkers copies the files of each worker from its pod, or from its claim once the run has ended.
 func (k *kubernetes) fetchWorkers(ctx context.Context, o observation, dir string, stage Stage) (err error) {
 	fetch := func(id, pod string) error {
-		if err := k.copyFromPod(ctx, pod, dir, "results", id, podState, "--project="+podProject, fmt.Sprint("--private=", k.IsPrivate)); err != nil {
+		if err := k.copyFromPod(ctx, pod, dir, "results", id, podState, "--project="+podProject,
+			fmt.Sprint("--private=", k.IsPrivate)); err != nil {
 			return fmt.Errorf("%s: %w", id, err)
 		}
 		return nil
@@ -181,7 +183,8 @@ func (k *kubernetes) fetchLogs(ctx context.Context, o observation, dir string) e
 			name = p.Metadata.Labels["job-name"]
 		}
 		var out bytes.Buffer
-		if p.isLost(time.Now()) || k.runKubectl(ctx, nil, &out, "logs", p.Metadata.Name, "--container="+mainContainer, requestTimeoutFlag) != nil {
+		if p.isLost(time.Now()) || k.runKubectl(ctx, nil, &out, "logs", p.Metadata.Name, "--container="+mainContainer,
+			requestTimeoutFlag) != nil {
 			continue
 		}
 		copied := k.copiedLogBytes[p.Metadata.UID]

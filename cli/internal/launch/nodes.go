@@ -31,7 +31,9 @@ func buildStopArgs(configPath, clusterPath, keysDir string) []string {
 }
 
 // queryStatus runs weir status through run, and returns nil if no node answers.
-func queryStatus(ctx context.Context, nodes []config.Node, keysDir string, run func(context.Context, io.Writer, ...string) error) *web.Status {
+func queryStatus(
+	ctx context.Context, nodes []config.Node, keysDir string, run func(context.Context, io.Writer, ...string) error,
+) *web.Status {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	args, scheme := []string{"status", "--json"}, "http"

@@ -42,3 +42,15 @@ func TestFindFailure(t *testing.T) {
 		}
 	}
 }
+
+// A node without a majority is not ready either, but its machine still reports.
+func TestOnlyASilentMachineIsLost(t *testing.T) {
+	for containersReady, isLost := range map[string]bool{"True": true, "False": false} {
+		p := item{Kind: "Pod"}
+		p.Spec.Machine, p.Status.Containers = "m", []containerStatus{{State: containerState{Running: &struct{}{}}}}
+		p.Status.Conditions = []condition{{Type: "Ready", Status: "False"}, {Type: "ContainersReady", Status: containersReady}}
+		if notes := (observation{p}).explainDelays(time.Now()); strings.Contains(fmt.Sprint(notes), "kubectl taint node m ") != isLost {
+			t.Errorf("ContainersReady=%s: %q", containersReady, notes)
+		}
+	}
+}

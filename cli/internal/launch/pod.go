@@ -147,7 +147,8 @@ func (p *pod) buildSpec() object {
 			sources = append(sources, object{"configMap": object{"name": name}})
 		}
 		p.volumes = append(p.volumes, object{"name": "parts", "projected": object{"sources": sources}})
-		addInit(unpackContainer, []string{"launch", "step", "unpack", podParts, p.projectDir}, object{"name": "parts", "mountPath": podParts})
+		addInit(unpackContainer, []string{"launch", "step", "unpack", podParts, p.projectDir},
+			object{"name": "parts", "mountPath": podParts})
 	}
 	if p.downloadsData {
 		addInit("download", []string{"data", "get", p.launch.Download, "--data=" + podData})

@@ -136,9 +136,11 @@ func (l *Launch) DescribeLeftOut(project Project) string {
 	if len(names) == 0 {
 		return ""
 	}
+	// Keys and results are many files in deep folders, and would hide the rest.
+	slices.SortStableFunc(names, func(a, b string) int { return strings.Count(a, "/") - strings.Count(b, "/") })
 	what := "not copied"
 	if l.Kind == SlurmRun {
-		what = "not copied, so later edits reach the job"
+		what = "only linked, or left out"
 	}
 	return fmt.Sprintf("%s: %s (see %s)", what, maskLines(words.ShortList(names)), l.joinPath(leftOutFile))
 }

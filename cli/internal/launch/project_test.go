@@ -1,9 +1,14 @@
 package launch
 
 import (
+	"errors"
+	"fmt"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"weir/config"
 )
@@ -29,6 +34,61 @@ func TestALaunchOfRelease050CanBeRepeated(t *testing.T) {
 		}
 		if _, err := Create(dir, Spec{Kind: SlurmRun}, Plan{}, project); (err == nil) != (sets == nil) {
 			t.Errorf("with the changes %q: %v", sets, err)
+		}
+	}
+}
+
+func writeTestFiles(t *testing.T, dir string, files map[string]string) {
+	t.Helper()
+	for name, text := range files {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestWhatTravelsAndWhatComesBack(t *testing.T) {
+	root, outside := t.TempDir(), t.TempDir()
+	writeTestFiles(t, outside, map[string]string{"pkg/__init__.py": "code", "data/rows": "data"})
+	writeTestFiles(t, root, map[string]string{
+		"run.yaml": "problem: {kind: program, command: [python, train.py], start: runs/a/model.safetensors}", "train.py": "code",
+		"runs/a/model.safetensors": "model", ".env": "secret", "nested/lib/net.py": "code", "nested/.gitignore": "big",
+		"nested/big": "data",
+	})
+	err := errors.Join(exec.Command("git", "init", "--quiet", root+"/nested").Run(), os.Mkdir(root+"/outputs", 0o700),
+		os.Symlink(outside+"/pkg", root+"/pkg"), os.Symlink(outside+"/data", root+"/data"))
+	if err != nil {
+		t.Skipf("needs git and links: %v", err)
+	}
+	cfg, err := config.Load(root+"/run.yaml", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for kind, leftOut := range map[Kind]string{SSHRun: "[.env data nested/big runs]", SlurmRun: "[.env data nested/big outputs runs]"} {
+		project, err := PackRun(root+"/run.yaml", cfg, Spec{Kind: kind}, func(_, _ string) bool { return false })
+		if err != nil || fmt.Sprint(project.leftOut) != leftOut {
+			t.Fatalf("%s leaves out %v: %v", kind, project.leftOut, err)
+		}
+		dir := t.TempDir()
+		if err := errors.Join(pipeData(project.write, func(r io.Reader) error { return extractEntries(r, dir, true) }),
+			writeIndex(dir)); err != nil {
+			t.Fatal(err)
+		}
+		copied, saved, private := map[string]string{}, map[string]string{}, map[string]string{}
+		there, err := config.Load(dir+"/config.yaml", nil)
+		_, noOutputs := os.Stat(dir + "/files/outputs")
+		if err = errors.Join(err, noOutputs, addTree(copied, "", dir, nil)); err != nil ||
+			copied["start.safetensors"] != string(there.Problem.Start) ||
+			copied["files/nested/lib/net.py"] == "" || copied["files/pkg/__init__.py"] == "" || copied["files/.env"] != "" {
+			t.Errorf("%s copies %v: %v", kind, listSortedKeys(copied), err)
+		}
+		writeTestFiles(t, dir, map[string]string{"files/final.pt": "result"})
+		past := time.Unix(1e9, 0) // as after a copy that keeps the time
+		err = errors.Join(os.Chtimes(dir+"/files/final.pt", past, past), addSavedFiles(saved, "w", dir, false),
+			addSavedFiles(private, "w", dir, true))
+		if got := fmt.Sprint(listSortedKeys(saved), listSortedKeys(private)); err != nil || got != "[files/w/final.pt] [files/w.withheld]" {
+			t.Errorf("%s fetches %s: %v", kind, got, err)
 		}
 	}
 }

@@ -99,7 +99,8 @@ func (s *Script) readOwnCopy(ctx context.Context, machine string, current projec
 		}
 	}
 	own.config = s.newRemoteInput(ctx, machine, quoteWords("cat", "./"+own.Settings.Config))
-	own.files = s.newRemoteInput(ctx, machine, "cat "+s.runDir+"/"+frozenProjectFile+` 2>/dev/null || cut -d ' ' -f 3- .copied | sort -u | `+
+	own.files = s.newRemoteInput(ctx, machine, "cat "+s.runDir+"/"+frozenProjectFile+
+		` 2>/dev/null || cut -d ' ' -f 3- .copied | sort -u | `+
 		`while IFS= read -r f; do [ ! -f "$f" ] || printf '%s\n' "$f"; done | tar -chf - -T -`)
 	return own, err
 }
@@ -307,7 +308,8 @@ func (s *Script) planChange(r Resize) (workerChange, error) {
 	}
 	cluster, moves, err := ReassignInFile(s.ClusterFile, listIDs(workers), listIDs(selectRole(c.next, workerRole)))
 	write := func(hosts, cluster []byte) error {
-		if err := errors.Join(os.WriteFile(s.ClusterFile, cluster, 0o666), os.WriteFile(s.HostsFile, hosts, 0o666)); err != nil || s.Keys == "" {
+		if err := errors.Join(os.WriteFile(s.ClusterFile, cluster, 0o666), os.WriteFile(s.HostsFile, hosts, 0o666)); err != nil ||
+			s.Keys == "" {
 			return err
 		}
 		return updateKeys(s.ClusterFile, s.Keys)

@@ -54,7 +54,8 @@ func (s *slurm) listJobs(ctx context.Context) (map[string]string, error) {
 	}
 	var out bytes.Buffer
 	env := slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "SQUEUE_") }) // they are filters
-	err = runProgramWithEnv(ctx, env, nil, &out, "squeue", "--noheader", "--all", fmt.Sprint("--user=", os.Getuid()), "--format=%i %T %r\t%j\t%o")
+	err = runProgramWithEnv(ctx, env, nil, &out, "squeue", "--noheader", "--all", fmt.Sprint("--user=", os.Getuid()),
+		"--format=%i %T %r\t%j\t%o")
 	if err != nil {
 		return nil, unreachableError{err}
 	}
@@ -156,7 +157,8 @@ func (s *slurm) Fetch(ctx context.Context, dir string, _ Stage) error {
 	}
 	saved := map[string]string{}
 	return errors.Join(err, addSavedFiles(saved, projectFolder, project, s.IsPrivate),
-		pipeData(func(w io.Writer) error { return writeResultFiles(w, saved) }, extract), s.CopyLogs(ctx, filepath.Join(dir, local.FetchedFolder)))
+		pipeData(func(w io.Writer) error { return writeResultFiles(w, saved) }, extract),
+		s.CopyLogs(ctx, filepath.Join(dir, local.FetchedFolder)))
 }
 
 func (s *slurm) listProcesses() []string {
@@ -244,7 +246,8 @@ func (s *slurm) submitHeldJob(ctx context.Context, r jobRecord) (string, error) 
 	// Slurm would queue for ever a job that exceeds its partition's limits. Only the test refuses it.
 	for _, mode := range []string{"--test-only", "--hold"} {
 		out.Reset()
-		if err := runProgramWithEnv(ctx, env, nil, &out, "sbatch", slices.Concat(r.Options, []string{"--parsable", mode, script})...); err != nil {
+		if err := runProgramWithEnv(ctx, env, nil, &out, "sbatch",
+			slices.Concat(r.Options, []string{"--parsable", mode, script})...); err != nil {
 			return "", err
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"weir/internal/atomicfile"
 )
 
 // jobRecord is what the next job of a launch needs to know of the last one.
@@ -18,11 +20,11 @@ type jobRecord struct {
 	// Env has the variables that select programs and libraries. Others may be secrets, so OtherVariables
 	// has only their names.
 	Env, OtherVariables []string
-	Progress            uint64 // versions and updates, when a job was last halted
-	IdleJobs            int    // consecutive time limits without progress
+	Progress            uint64 // versions and updates so far
+	IdleJobs            int    // consecutive requeues without progress
 }
 
-// maxIdleJobs is how often in a row a job may reach its time limit without an update.
+// maxIdleJobs is how often in a row a job may requeue itself without an update.
 const maxIdleJobs = 3
 
 var (
@@ -50,7 +52,8 @@ func (r *jobRecord) takeEnvironment(own Environment) {
 // buildEnvironment returns the environment for sbatch, and the names of the variables that it lacks.
 func (r *jobRecord) buildEnvironment() (env, missing []string) {
 	env = slices.DeleteFunc(os.Environ(), func(variable string) bool {
-		return len(r.Env) > 0 && recordedVariablePattern.MatchString(variable) || len(r.Options) > 0 && strings.HasPrefix(variable, "SBATCH_")
+		return len(r.Env) > 0 && recordedVariablePattern.MatchString(variable) || len(r.Options) > 0 &&
+			strings.HasPrefix(variable, "SBATCH_")
 	})
 	for _, name := range r.OtherVariables {
 		if _, isSet := os.LookupEnv(name); !isSet {
@@ -123,7 +126,7 @@ func (l *Launch) recordJob(ctx context.Context) error {
 		return err
 	}
 	if r.IdleJobs >= maxIdleJobs {
-		return &Failure{fmt.Sprintf("job %s has reached its time limit %d times without an update: see weir logs %s; "+
+		return &Failure{fmt.Sprintf("job %s has returned to the queue %d times without an update: see weir logs %s; "+
 			"if a round needs longer, continue with sbatch --time=LIMIT %s", id, r.IdleJobs, l.quotePath(), l.quotePath(jobFile))}
 	}
 	if _, err := l.formatSecrets(); err != nil {
@@ -132,7 +135,7 @@ func (l *Launch) recordJob(ctx context.Context) error {
 	return l.reopenResults()
 }
 
-// countRestart notes that a job starts. A preemption or a lost machine is not the job's fault.
+// countRestart notes that a job starts. A requeue by Slurm, as for preemption, is not the job's fault.
 func (r *jobRecord) countRestart(id string, progress uint64, wasHalted bool) {
 	if id != r.ID || progress > r.Progress {
 		r.IdleJobs = 0
@@ -140,4 +143,23 @@ func (r *jobRecord) countRestart(id string, progress uint64, wasHalted bool) {
 		r.IdleJobs++
 	}
 	r.ID, r.Progress = id, max(r.Progress, progress)
+}
+
+// RequeueBrokenJob requeues the job of this process if its tasks were killed, and reports whether it has.
+// Slurm does that for a machine that stays away, but not always for one that reboots at once.
+func (l *Launch) RequeueBrokenJob(ctx context.Context) bool {
+	if s := l.readSignals(); s.isHalted() || s.haveAllEnded(l.Plan) {
+		return false
+	}
+	id := os.Getenv("SLURM_JOB_ID")
+	job := readFields(ctx, "job", id) // a cancelled job must stay so
+	return job["JobState"] == "RUNNING" && job["Requeue"] == "1" && l.sendSignal(haltSignal, "") == nil &&
+		runProgram(ctx, nil, nil, "scontrol", "requeue", id) == nil
+}
+
+// recordProgress notes the run's versions and updates for the next job. Without that, this job counts as idle.
+func (l *Launch) recordProgress(ctx context.Context) {
+	if s := l.readSlurmStatus(ctx); s != nil {
+		_ = atomicfile.WriteBytes(l.joinPath(signalsFolder, progressSignal), fmt.Append(nil, s.Version+uint64(s.Updates.Admitted)))
+	}
 }

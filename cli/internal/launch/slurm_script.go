@@ -80,7 +80,10 @@ func (l *Launch) writeJobScript() error {
 		return console.Usagef("%q: Slurm cannot name this folder: choose another --out", dir)
 	}
 	log := strings.ReplaceAll(filepath.Join(dir, jobLogFile), "%", "%%")
-	options := []string{`--output="` + log + `"`, fmt.Sprint("--ntasks=", len(l.Plan.Workers)), fmt.Sprint("--cpus-per-task=", l.Needs.CPUs)}
+	options := []string{
+		`--output="` + log + `"`, fmt.Sprint("--ntasks=", len(l.Plan.Workers)),
+		fmt.Sprint("--cpus-per-task=", l.Needs.CPUs),
+	}
 	if l.Needs.GPUs > 0 {
 		options = append(options, fmt.Sprint("--gpus-per-task=", l.Needs.GPUs))
 	}
@@ -104,5 +107,6 @@ var (
 
 // resizeJobScript changes only the number of tasks, so that the user's edits of the script last.
 func (l *Launch) resizeJobScript(script []byte) error {
-	return os.WriteFile(l.joinPath(jobFile), taskCountPattern.ReplaceAll(script, fmt.Append(nil, "$1 --ntasks=", len(l.Plan.Workers))), 0o777)
+	return os.WriteFile(l.joinPath(jobFile), taskCountPattern.ReplaceAll(script, fmt.Append(nil, "$1 --ntasks=", len(l.Plan.Workers))),
+		0o777)
 }

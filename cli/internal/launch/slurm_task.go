@@ -24,11 +24,12 @@ const (
 	signalsFolder  = "signals"
 	haltSignal     = "halt"     // all processes must stop
 	failureSignal  = "failure"  // the same; the file says why
-	progressSignal = "progress" // the run's versions and updates when the job was halted
+	progressSignal = "progress" // the run's versions and updates
 	doneSuffix     = ".done"    // a worker has finished
 	stoppedSuffix  = ".stopped"
 
 	signalPollInterval = 250 * time.Millisecond
+	progressInterval   = 30 * time.Second
 	// stableRunTime is how long a process must run for its earlier crashes to be forgotten.
 	stableRunTime = 10 * time.Minute
 	// slurmDrainTimeout leaves the nodes half a minute of the job's last two.
@@ -83,7 +84,12 @@ func (l *Launch) RunTask(ctx context.Context, t SlurmTask) error {
 		if !t.hostsNode(i) {
 			continue
 		}
+		lastRecord := time.Now()
 		mustStop := func() bool {
+			if time.Since(lastRecord) > progressInterval {
+				lastRecord = time.Now()
+				l.recordProgress(ctx)
+			}
 			s := l.readSignals()
 			if !s.haveAllEnded(l.Plan) {
 				return false
@@ -91,9 +97,8 @@ func (l *Launch) RunTask(ctx context.Context, t SlurmTask) error {
 			stage := Failed
 			if s.areAllDone(l.Plan) {
 				stage = Finished
-			} else if status := l.readSlurmStatus(ctx); status != nil {
-				_ = l.sendSignal(progressSignal, fmt.Sprint(status.Version+uint64(status.Updates.Admitted))) // the job then counts as idle
 			}
+			l.recordProgress(ctx)
 			AwaitRecord(ctx, l.joinPath(stateFolder, id), recordTimeouts[stage])
 			return true
 		}

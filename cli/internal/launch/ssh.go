@@ -57,7 +57,8 @@ func (l *Launch) newHosts(term console.Terminal) *Hosts {
 	isRemoved := func(p Process) bool { return p.Role == workerRole && !slices.Contains(l.listWorkerIDs(), p.ID) }
 	return &Hosts{
 		Term: console.Terminal{Out: io.Discard, Err: term.Err}, Processes: slices.DeleteFunc(l.listHostProcesses(), isRemoved),
-		Dir: remoteParent + "/" + l.Name + "-" + l.ID, ClusterFile: l.joinPath(clusterFile), Keys: l.joinPath(keysFolder), runDir: stateFolder,
+		Dir: remoteParent + "/" + l.Name + "-" + l.ID, ClusterFile: l.joinPath(clusterFile), Keys: l.joinPath(keysFolder),
+		runDir: stateFolder,
 		settings: hostSettings{
 			Config: projectFolder + "/" + record.ConfigFile, Trainer: l.Trainer, Source: l.Source, IsPrivate: l.IsPrivate,
 			Environment: l.Environment,
@@ -81,7 +82,8 @@ func (s *sshBackend) install(ctx context.Context, machine string) error {
 	var out strings.Builder
 	err := h.runAfterSetup(ctx, machine, &out, "umask 077; mkdir -p "+h.Dir+"; "+h.inDir(fmt.Sprintf(
 		`if [ -e %s/%s ]; then echo has-project; elif w=$(command -v weir) && [ "$("$w" launch step build)" = %s ]; then `+
-			`rm -f weir; { ln -L "$w" weir || cp "$w" weir; } && echo has-weir; fi`, projectFolder, unpackedMarker, words.ShellQuote(build.Version()))))
+			`rm -f weir; { ln -L "$w" weir || cp "$w" weir; } && echo has-weir; fi`, projectFolder, unpackedMarker,
+		words.ShellQuote(build.Version()))))
 	if err != nil || strings.Contains(out.String(), "has-project") {
 		return err
 	}
@@ -94,7 +96,8 @@ func (s *sshBackend) install(ctx context.Context, machine string) error {
 			return err
 		}
 		if err := h.runRemotely(ctx, machine, nil, nil, h.inDir("./weir launch step build")); err != nil {
-			return fmt.Errorf("%w\nthis machine's weir does not run there: install %s there, and put it on the PATH with --setup", err, build.Version())
+			return fmt.Errorf("%w\nthis machine's weir does not run there: install %s there, and put it on the PATH with --setup", err,
+				build.Version())
 		}
 	}
 	return h.runRemotely(ctx, machine, newFileInput(s.joinPath(projectFile)), nil, h.inDir("./weir launch step install "+projectFolder))
@@ -183,6 +186,10 @@ func (s *sshBackend) Observe(ctx context.Context) (State, error) {
 			state.Stage, state.Why = Failed, failure.Error()
 		}
 	case hasEnded || state.Status != nil && state.Status.Stopped != "":
+		if lingerTime > maxWaitInterval {
+			state.Notes = append(state.Notes,
+				"the run has ended; waiting up to a minute for "+words.ShortList(listIDs(in.selectProcesses(isAlive))))
+		}
 	case failure != nil:
 		state.Stage, state.Why = Failed, failure.Error()+resume
 	case isIdle && in.findInPhases(phaseStopped) != nil:
@@ -193,7 +200,8 @@ func (s *sshBackend) Observe(ctx context.Context) (State, error) {
 	default:
 		for _, p := range in {
 			if phase, _ := in.describe(p); phase == phaseKilled || phase == phaseStopped {
-				state.Notes = append(state.Notes, fmt.Sprintf("%s on %s does not run: %s starts it", p.ID, p.Machine, s.FormatCommand("start")))
+				state.Notes = append(state.Notes, fmt.Sprintf("%s on %s does not run: %s starts it", p.ID, p.Machine,
+					s.FormatCommand("start")))
 			}
 		}
 	}
@@ -214,7 +222,8 @@ func (s *sshBackend) StopRun(ctx context.Context) error {
 		return err
 	}
 	keysDir := keysFolder + "/" + operatorKeys
-	command := fmt.Sprintf("trap 'rm -r %s' EXIT; ./weir %s", keysDir, quoteWords(buildStopArgs(h.settings.Config, clusterFile, keysDir)...))
+	command := fmt.Sprintf("trap 'rm -r %s' EXIT; ./weir %s", keysDir,
+		quoteWords(buildStopArgs(h.settings.Config, clusterFile, keysDir)...))
 	return h.runRemotely(ctx, nodes[0].Machine, nil, s.term.Out, h.inDir(command))
 }
 
@@ -318,7 +327,8 @@ func (s *sshBackend) planMachines(r Resize) (*Launch, []Move, error) {
 	}
 	for len(names) < r.Workers {
 		if names = append(names, findWorker(false, "")); slices.Contains(names, "") {
-			return nil, nil, console.Usagef("--workers %d: the launch has %s: name another with --add", r.Workers, words.Count(len(names)-1, "machine"))
+			return nil, nil, console.Usagef("--workers %d: the launch has %s: name another with --add", r.Workers,
+				words.Count(len(names)-1, "machine"))
 		}
 	}
 	return grown.planResize(names[:cmp.Or(r.Workers, len(names))])

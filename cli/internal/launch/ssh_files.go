@@ -74,7 +74,8 @@ func (l *Launch) writeSSHCluster() error {
 func WriteScriptFiles(term console.Terminal, dir string, p Plan, machines []Machine) error {
 	for _, name := range []string{clusterFile, "hosts", keysFolder} {
 		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
-			return console.Usagef("%s is there already, and stays as it is: choose another --out, or make a launch with --name", filepath.Join(dir, name))
+			return console.Usagef("%s is there already, and stays as it is: choose another --out, or make a launch with --name",
+				filepath.Join(dir, name))
 		}
 	}
 	var nodes []config.Node
