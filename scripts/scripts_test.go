@@ -117,7 +117,8 @@ func TestScriptsAreClean(t *testing.T) {
 		t.Skip("no shellcheck here")
 	}
 	scripts := []string{
-		"cluster", "jail", "kubelab", "testdata/kubernetes.sh", "lab", "soak", "slurm/worker.sbatch", "slurm/sweep.sbatch", "../.ci/run",
+		"cluster", "hostlab", "jail",
+		"kubelab", "testdata/kubernetes.sh", "lab", "soak", "slurm/worker.sbatch", "slurm/sweep.sbatch", "../.ci/run",
 	}
 	if out, err := exec.Command("shellcheck", scripts...).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

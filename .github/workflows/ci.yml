@@ -30,7 +30,7 @@ jobs:
           - {name: go, steps: stored lint test long data site pages module}
           - {name: builds, steps: race builds, full: systems full}
           - {name: python, steps: python conform}
-          - {name: releases, steps: upgrade packages soak}
+          - {name: releases, steps: upgrade packages soak launch}
     name: ${{ matrix.name }}
     timeout-minutes: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 360 || 60 }}
     env:

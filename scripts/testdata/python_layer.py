@@ -1,6 +1,8 @@
 """Writes a layer with this Python, PyTorch and the C libraries that they need, for scripts/kubelab.
 
-python python_layer.py LAYER.tar
+python python_layer.py LAYER.tar [LIBRARY]...
+
+Named libraries replace PyTorch.
 """
 
 import re
@@ -37,7 +39,7 @@ with tarfile.open(sys.argv[1], "w", dereference=True) as layer:
     home = Path("usr/local/lib") / standard.name
     layer.add(interpreter, "usr/local/bin/python")
     add_tree(layer, standard, home)
-    for name in LIBRARIES.split():
+    for name in sys.argv[2:] or LIBRARIES.split():
         for path in site.glob(f"{name}*"):
             add_tree(layer, path, home / "site-packages" / path.name)
     needed = subprocess.run(["ldd", *binaries], capture_output=True, text=True, check=False).stdout

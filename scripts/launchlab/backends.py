@@ -1,0 +1,191 @@
+"""The steps of a sequence that differ between back ends."""
+
+import os
+import time
+from collections.abc import Iterable
+from pathlib import Path
+
+from labs import IMAGE, OUT_OF_SERVICE, retry
+from sequence import TOKEN, Sequence
+
+
+class SSH(Sequence):
+    machines: list[int]  # those with a worker
+
+    def submit(self, arguments: str) -> None:
+        self.workers = max(3, self.workers)  # three nodes survive a cut
+        self.machines = self.random.sample([1, 2, 3, 4], self.workers)
+        command = f"weir launch ssh {arguments} --secret HUB_TOKEN "
+        command += " ".join(f"gpu{n}" for n in self.machines)
+        self.shell.run(command)
+        self.weir("start", fails=True, says=f"has no {self.interpreter}")
+        self.check_nothing_left()
+        self.shell.run(f"{command} --setup '. {self.tools}/venv/activate'")
+        self.weir("start")
+
+    def list_projects(self) -> Iterable[Path]:
+        return self.lab.lab.glob(f"home/*/weir-launches/{self.name}-*/project")
+
+    def toggle_machine(self, n: int, flags: str = "") -> None:
+        self.weir(f"scale --{'remove' if n in self.machines else 'add'} gpu{n} {flags}")
+        self.machines = sorted(set(self.machines) ^ {n})
+        self.workers = len(self.machines)
+
+    def scale(self) -> None:
+        choices = [n for n in (1, 2, 3, 4) if self.workers > 2 or n not in self.machines]
+        self.toggle_machine(self.random.choice(choices))
+
+    def fail_to_scale(self) -> None:
+        free = [n for n in (1, 2, 3, 4) if n not in self.machines]
+        if not free:
+            self.weir("scale --add 10.77.0.9", fails=True, says="nothing is changed")
+            return
+        marker = self.lab.lab / f"home/n{free[0]}/broken"  # this shows only once the worker runs
+        marker.touch()
+        self.weir(f"scale --add gpu{free[0]}", fails=True, says="the change is undone")
+        marker.unlink()
+
+    def cut(self) -> None:
+        n, began = self.random.choice(self.machines), time.time()
+        self.lab.control("cut", n)
+        self.weir("status", fails=None, says=f"does not answer: gpu{n}")
+        if self.workers > 2 and self.random.random() < 0.5:
+            self.weir(f"scale --remove gpu{n}", fails=True, says="--force")
+            self.toggle_machine(n, "--force")
+            self.lost_states.append((began, time.time()))
+        self.lab.control("boot", n)
+        self.weir("start")
+
+    def stop_without_a_machine(self) -> None:
+        n = self.random.choice(self.machines)
+        self.lab.control("cut", n)
+        self.weir("stop")
+        self.weir("wait", says="some results are missing")
+        self.finish_waiter(0)
+        self.delete()
+        self.lab.control("boot", n)
+
+    def check_cluster(self) -> None:
+        processes = self.lab.run("ps -eo args").splitlines()
+        assert sum(p.startswith("./weir worker") for p in processes) == self.workers, processes
+
+    def check_nothing_left(self) -> None:
+        assert not list(self.lab.lab.glob(f"home/*/weir-launches/{self.name}-*"))
+        assert "./weir " not in self.lab.run("ps -eo args")
+
+
+class Slurm(Sequence):
+    def submit(self, arguments: str) -> None:
+        options = ["--partition=other", "--time=50", "--job-name=mine", "--ntasks-per-node=1"]
+        command = f"weir launch slurm {arguments} --workers {self.workers} --secret HUB_TOKEN"
+        command += f" --nodes {self.random.choice([1, 3])}"
+        if self.random.random() < 0.5:
+            self.shell.run(f"{command}; sbatch {' '.join(options)} {self.launch}/job.sbatch")
+        else:
+            self.shell.run(" --sbatch=".join([command, *options]))
+            self.weir("start")
+
+    def list_projects(self) -> Iterable[Path]:
+        return [self.folder / "project"]
+
+    def fail_to_scale(self) -> None:
+        self.weir("scale --workers 5", fails=True, says="sbatch")
+
+    def cut(self) -> None:
+        names = self.lab.run("scontrol show hostnames $(squeue -h -o %N)").split()
+        n = self.random.choice(names).removeprefix("n")
+        restarts = self.lab.run("squeue -h -O RestartCnt")
+        self.lab.control("cut", n)
+        if is_brief := self.random.random() < 0.5:  # back before Slurm misses it
+            self.lab.control("boot", n)
+        retry(lambda: self.lab.run(f"(($(squeue -h -O RestartCnt) > {int(restarts)}))"))
+        if not is_brief:
+            self.lab.control("boot", n)
+
+    def stop_without_a_machine(self) -> None:
+        """A job does not outlive a machine, so this one reaches its time limit instead."""
+        restarts = self.lab.run("squeue -h -O RestartCnt")
+        self.lab.run("scancel --batch --signal=USR1 $(squeue -h -o %i)")
+        retry(lambda: self.lab.run(f"(($(squeue -h -O RestartCnt) > {int(restarts)}))"))
+        self.check_running()
+        self.stop()
+
+    def check_cluster(self) -> None:
+        jobs = self.lab.run("squeue -h -o '%T %P %l %j %D'")
+        assert jobs == f"RUNNING other 50:00 mine {self.workers}\n", jobs
+
+    def check_nothing_left(self) -> None:
+        assert not self.lab.run("squeue -h")
+
+
+class Kubernetes(Sequence):
+    interpreter = "python"
+
+    def kubectl(self, command: str) -> str:
+        return self.lab.run(f"kubectl -n {self.name} {command}")
+
+    def submit(self, arguments: str) -> None:
+        self.kubectl(f"create namespace {self.name}")
+        self.kubectl(f"create secret generic hub --from-literal HUB_TOKEN={TOKEN}")
+        self.kubectl("create quota claims --hard persistentvolumeclaims=7")
+        self.lab.run(  # for the other shell
+            'cp "$KUBECONFIG" elsewhere; export KUBECONFIG=elsewhere; '
+            "kubectl config rename-context lab other"
+        )
+        command = f"weir launch kubernetes {arguments} --workers {self.workers} --image {IMAGE}"
+        command += " --secret hub --storage-class lab"
+        if self.random.random() < 0.5:
+            self.shell.run(command)
+            self.kubectl(f"apply -f {self.launch}/manifests.yaml")
+        else:
+            (self.project / "too-large-for-manifests").write_bytes(os.urandom(9 << 20))
+            self.shell.run(f"{command} --namespace {self.name}")
+            self.weir("start")
+
+    def list_projects(self) -> Iterable[Path]:
+        return self.lab.lab.glob(f"volumes/{self.name}.*/project")
+
+    def fail_to_scale(self) -> None:
+        claims = self.kubectl("get pvc -o name")
+        self.weir("scale --workers 5", fails=True, says="exceeded quota")
+        assert self.kubectl("get pvc -o name") == claims
+
+    def cut_second(self) -> None:
+        self.lab.control("cut")
+        retry(lambda: self.weir("status", fails=None, says=f"taint node second {OUT_OF_SERVICE}"))
+        self.weir("scale --workers 1", fails=True, says="does not answer")
+
+    def boot_second(self) -> None:
+        self.lab.control("boot")
+        self.kubectl(f"taint node second {OUT_OF_SERVICE}-")
+
+    def cut(self) -> None:
+        self.cut_second()
+        self.kubectl(f"taint node second {OUT_OF_SERVICE}")
+        self.check_running()
+        self.boot_second()
+
+    def stop_without_a_machine(self) -> None:
+        """The run ends on the first machine, while the workers' claims are on the lost one."""
+        for role, avoided in ("node", "second"), ("worker", "kubelab"):
+            self.kubectl(f"cordon {avoided}")
+            self.kubectl(
+                f"delete pods -l weir/role={role} --field-selector spec.nodeName={avoided}"
+            )
+            self.check_running()
+            self.kubectl(f"uncordon {avoided}")
+        self.cut_second()
+        self.weir("stop")
+        self.weir("wait", says="some results are missing")
+        self.finish_waiter(0)
+        self.delete()
+        self.kubectl(f"taint node second {OUT_OF_SERVICE}")
+        self.kubectl("wait jobs --all --for condition=Complete --timeout 5m")
+        self.boot_second()
+
+    def check_cluster(self) -> None:
+        pods = self.kubectl("get pods --field-selector status.phase=Running -o name")
+        assert (pods.count("-node-"), pods.count("-worker-")) == (3, self.workers), pods
+
+    def check_nothing_left(self) -> None:
+        assert not self.kubectl("get all,pvc,pdb,configmaps,secrets -l weir/run -o name")

@@ -1,0 +1,207 @@
+"""What an operator does with a launch on any back end, and what must hold after each step.
+
+The checks read the lab's disks, and so do not rely on what weir reports.
+"""
+
+import json
+import random
+import re
+import shlex
+import subprocess
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Iterable
+from dataclasses import replace
+from itertools import pairwise
+from pathlib import Path
+from typing import NamedTuple
+
+from labs import SYSTEM_PATH, TIMEOUT_SECONDS, Shell, retry
+
+CLIENTS = 6
+TOKEN = "a-secret-of-the-operator"
+NOTE = "it's $(not) run"
+
+
+class Round(NamedTuple):
+    """A line of the trainer's journal."""
+
+    time: float
+    client: int
+    number: int
+    origin: str
+
+
+def read_rounds(journals: Iterable[Path]) -> list[Round]:
+    lines = (line.split(" ", 3) for path in journals for line in path.read_text().split("\n")[:-1])
+    return sorted(Round(float(at), int(client), int(n), origin) for at, client, n, origin in lines)
+
+
+class Sequence(ABC):
+    """One launch, from its first command to its deletion."""
+
+    interpreter = "venv-python"  # only the environment in tools/venv has it
+
+    def __init__(self, lab: Shell, tools: Path, seed: int) -> None:
+        self.random, self.tools, self.name = random.Random(seed), tools, f"run{seed}"
+        self.project = lab.folder / f"project {seed}"
+        self.folder = self.project / "launches" / self.name
+        self.launch = shlex.quote(str(self.folder))
+        variables = {"PATH": f"{tools}/venv:{SYSTEM_PATH}", "HUB_TOKEN": TOKEN}
+        self.lab, self.shell = lab, replace(lab, folder=self.project, variables=variables)
+        self.workers, self.version = self.random.randint(2, 4), 0
+        self.seen: set[Round] = set()
+        self.lost_states: list[tuple[float, float]] = []  # when clients may have begun anew
+        self.waiter: subprocess.Popen[str] | None = None
+        self.history: list[str] = []
+
+    @abstractmethod
+    def submit(self, arguments: str) -> None:
+        """Makes the launch, and starts it."""
+
+    @abstractmethod
+    def list_projects(self) -> Iterable[Path]:
+        """Returns the copies of the project on the lab's disks."""
+
+    @abstractmethod
+    def cut(self) -> None:
+        """Cuts the power of a machine, and repairs the run as the manual says."""
+
+    @abstractmethod
+    def fail_to_scale(self) -> None:
+        """Asks for workers that the cluster cannot provide."""
+
+    @abstractmethod
+    def check_cluster(self) -> None:
+        """Checks that the cluster runs the workers where and how they were submitted."""
+
+    @abstractmethod
+    def check_nothing_left(self) -> None:
+        """Checks that the cluster has nothing of the launch."""
+
+    def weir(self, verb: str, *, fails: bool | None = False, says: str = "") -> str:
+        return self.shell.run(f"weir launch {verb} {self.launch}", fails=fails, says=says)
+
+    def read_disks(self) -> list[Round]:
+        return read_rounds(f for copy in self.list_projects() for f in copy.glob("files/rounds-*"))
+
+    def play(self, steps: list[str]) -> None:
+        for step in ["begin", *steps[:-1]]:
+            self.history.append(step)
+            getattr(self, step)()
+            self.check_running()
+        for step in steps[-1], "deliver":
+            self.history.append(step)
+            getattr(self, step)()
+
+    def begin(self) -> None:
+        self.project.mkdir()
+        (self.project / "train.py").write_text(Path(__file__).with_name("counter.py").read_text())
+        (self.project / "train.yaml").write_text(
+            f"problem: {{kind: program, command: [{self.interpreter}, train.py], processes: 1}}\n"
+            f"clients: {{count: {CLIENTS}, concurrency: {CLIENTS}}}\nstop: {{versions: 100000}}\n"
+            f"aggregate: {self.random.choice(['{kind: fedavg}', '{kind: fedbuff, size: 3}'])}\n"
+        )
+        self.submit(f"train.yaml --name {self.name} --env {shlex.quote('NOTE=' + NOTE)}")
+
+    def edit(self) -> None:
+        for name, old, new in ("train.py", "original", "edited"), ("train.yaml", "100000", "1"):
+            (self.project / name).write_text((self.project / name).read_text().replace(old, new))
+
+    def change_shell(self) -> None:
+        variables = {
+            "PATH": f"{self.tools}/bin:{SYSTEM_PATH}",
+            "HUB_TOKEN": TOKEN,
+            "NOTE": "another",
+            "SBATCH_PARTITION": "all",
+            "SQUEUE_PARTITION": "all",
+            "KUBECONFIG": str(self.lab.folder / "elsewhere"),
+        }
+        self.shell = replace(self.lab, variables=variables)
+
+    def scale(self) -> None:
+        self.workers = self.random.choice([n for n in (2, 3, 4) if n != self.workers])
+        self.weir(f"scale --workers {self.workers}")
+
+    def pause_and_resume(self) -> None:
+        self.weir("pause")
+        rounds = self.read_disks()
+        self.weir("status", fails=None, says="weir launch start")
+        self.finish_waiter(1)
+        self.weir("wait", fails=True, says="weir launch start")
+        self.delete()
+        assert self.read_disks() == rounds, "a paused run trains"
+        self.weir("start")
+
+    def wait(self) -> None:
+        """Leaves a wait running beside the following steps."""
+        self.waiter = self.waiter or self.shell.start(f"weir launch wait {self.launch}")
+        self.shell.run(f"weir logs {self.launch}", says="joined the run")
+        self.shell.run(f"weir top {self.launch}", says="WORKER")
+
+    def finish_waiter(self, status: int) -> None:
+        if self.waiter:
+            out = self.waiter.communicate(timeout=TIMEOUT_SECONDS)[0]
+            assert self.waiter.returncode == status, out
+            assert re.search(rf"(?m)^{self.name}: .*version \d", out), f"no progress:\n{out}"
+            self.waiter = None
+
+    def find_results(self) -> Path:
+        return Path(json.loads((self.folder / "results.json").read_text())["Dir"])
+
+    def fetch(self) -> None:
+        self.weir("fetch", says="is unfinished")
+        fetched = read_rounds(self.find_results().glob("files/*/rounds-*"))
+        assert {r.client for r in fetched} == set(range(CLIENTS))
+
+    def delete(self) -> None:
+        self.weir("delete", fails=True, says="not fetched")
+
+    def stop(self) -> None:
+        self.weir("stop")
+
+    def deliver(self) -> None:
+        self.finish_waiter(0)
+        self.weir("wait", says="has ended")
+        self.check_rounds()
+        self.shell.run(f"grep -rl {TOKEN} {self.launch}", fails=True)
+        results = self.find_results()
+        self.weir("delete")
+        assert set(read_rounds(results.glob("files/*/rounds-*"))) == self.seen, "files are lost"
+        assert json.loads((results / "summary.json").read_text())["versions"] >= self.version
+        assert (results / "model.safetensors").stat().st_size > 0
+        assert not self.folder.exists()
+        retry(self.check_nothing_left)
+
+    def check_rounds(self) -> None:
+        rounds = self.read_disks()
+        assert self.seen <= set(rounds), "the trainer's files have lost lines"
+        self.seen = set(rounds)
+        origins = {r.origin for r in rounds}
+        assert origins == {f"original/{NOTE}/{len(TOKEN)}"}, origins
+        for client in range(CLIENTS):
+            for old, new in pairwise(r for r in rounds if r.client == client):
+                may_be_lost = any(old.time < b and a < new.time for a, b in self.lost_states)
+                # An interrupted round is repeated.
+                assert may_be_lost or new.number - old.number in (0, 1), f"{old}, then {new}"
+
+    def check_running(self) -> None:
+        began = time.time()
+
+        def check_training() -> None:
+            clients = {r.client for r in self.read_disks() if r.time > began}
+            assert len(clients) == CLIENTS, f"only the clients {clients} train"
+
+        def check_status() -> None:
+            status = self.weir("status")
+            version = re.search(r"version (\d+)", status)
+            assert version, status
+            assert len(re.findall(r"(?m)^\S*worker-\d+ .* ago ", status)) == self.workers, status
+            assert not re.search("does not (run|answer)|paused", status), status
+            assert int(version[1]) > self.version, status
+            self.version = int(version[1])
+
+        for check in check_training, check_status, self.check_cluster:
+            retry(check)
+        self.check_rounds()
+        assert not self.waiter or self.waiter.poll() is None, self.waiter.communicate()[0]
