@@ -41,6 +41,10 @@ var others = []other{
 	{`python scripts/(methodbench/compare|labnet/thinlinks)\.py .*`, "step lint", "which lints and type-checks them: each takes many minutes"},
 	{`weir \w+ examples/thin-links/.*`, "test_export_is_the_measured_model", "in the full tier, for one version"},
 	{`weir launch slurm train-thin-links\.yaml`, "TestScripts", "with a built-in model"},
+	{
+		`weir launch \w+ train-thin-links\.yaml .*|weir (launch start|launch status|top|logs) launches/train|kubectl .* hub .*`,
+		"follow_page", "of scripts/launchlab/manual.py, in the full tier",
+	},
 	{`weir sim sites\.yaml`, "test_multi_gpu_page", "in the full tier"},
 	{`sbatch .*`, "test_two_requeues_change_nothing", "in the full tier, without GPUs"},
 	{`weir sim digits\.yaml`, "test_agrees_on_the_solution", "with a whole trainer"},
