@@ -102,10 +102,11 @@ func (k *kubernetes) Observe(ctx context.Context) (s State, err error) {
 	}
 	s.Status = k.readStatus(ctx, o)
 	s.Notes = slices.Concat(o.explainDelays(time.Now()), k.uploadProject(ctx, o), k.checkReach(ctx, o, s.Status))
-	if why := k.explainRefusal(ctx, o); why != "" {
-		s.Notes = append(s.Notes, why)
+	refusal := k.explainRefusal(ctx, o)
+	if refusal != "" {
+		s.Notes = append(s.Notes, refusal)
 	}
-	hasEnded := s.Status != nil && s.Status.Stopped != "" && len(o.selectItems("Pod", "worker").selectReachable()) == 0
+	hasEnded := s.Status != nil && s.Status.Stopped != "" && !o.hasActiveWorker(time.Now(), refusal != "")
 	switch s.Why = o.findFailure(k.Nodes, time.Now()); {
 	case s.Why != "":
 		s.Stage = Failed

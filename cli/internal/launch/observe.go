@@ -242,3 +242,14 @@ func (o observation) selectOwnersWithoutPods() (owners observation) {
 func (o observation) selectReachable() observation {
 	return slices.DeleteFunc(slices.Clone(o), func(p item) bool { return !p.isReachable() })
 }
+
+// hasActiveWorker reports whether a worker runs, or is about to. Even after the end of the run, it may
+// still save results.
+func (o observation) hasActiveWorker(now time.Time, arePodsRefused bool) bool {
+	isActive := func(p item) bool {
+		isStarting := p.Status.Phase == "Pending" && !p.isUnschedulable(now) && now.Sub(p.Metadata.Created) < changeTimeout
+		return (p.isRunning() || isStarting) && !p.isLost(now)
+	}
+	return slices.ContainsFunc(o.selectItems("Pod", "worker"), isActive) ||
+		!arePodsRefused && len(o.selectOwnersWithoutPods().selectItems("Job")) > 0
+}

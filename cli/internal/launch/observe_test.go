@@ -54,3 +54,14 @@ func TestOnlyASilentMachineIsLost(t *testing.T) {
 		}
 	}
 }
+
+func TestAWorkerThatIsBeingReplacedIsAwaited(t *testing.T) {
+	now, job, p := time.Now(), item{Kind: "Job"}, item{Kind: "Pod"}
+	p.Metadata.Labels, p.Metadata.Created, p.Status.Phase = map[string]string{roleLabel: "worker"}, now, "Pending"
+	if !(observation{job}).hasActiveWorker(now, false) || !(observation{job, p}).hasActiveWorker(now, false) {
+		t.Error("the results would be fetched before the new pod has saved its own")
+	}
+	if (observation{job}).hasActiveWorker(now, true) || (observation{job, p}).hasActiveWorker(now.Add(time.Hour), false) {
+		t.Error("a pod that never starts is awaited for ever")
+	}
+}
