@@ -31,6 +31,7 @@ kubectl create namespace team
 kubectl label namespace team pod-security.kubernetes.io/enforce=restricted
 kubectl create quota team --namespace team --hard limits.cpu=16,limits.memory=32Gi
 kubectl taint node second nvidia.com/gpu=present:NoSchedule
+kubectl cordon kubelab # until the cut, so that every pod needs its toleration
 """
 
 
@@ -82,6 +83,7 @@ def lose_machine(backend: str, shell: Shell, status: str) -> int:
     if backend == "kubernetes":
         shell.run("kubectl get pods -n team -l weir/role=worker -o wide", says=" second ")
         shell.control("cut")
+        shell.run("kubectl uncordon kubelab")
         retry(lambda: shell.run(status, fails=None, says="kubectl taint"))
         shell.run(re.findall("kubectl taint .*", shell.run(status, fails=None))[0])
         retry(lambda: shell.run("kubectl get pods -n team -o wide | grep ' second '", fails=True))
