@@ -42,3 +42,26 @@ func TestFindFailure(t *testing.T) {
 		}
 	}
 }
+
+// A node without a majority is not ready either, but its machine still reports.
+func TestOnlyASilentMachineIsLost(t *testing.T) {
+	for containersReady, isLost := range map[string]bool{"True": true, "False": false} {
+		p := item{Kind: "Pod"}
+		p.Spec.Machine, p.Status.Containers = "m", []containerStatus{{State: containerState{Running: &struct{}{}}}}
+		p.Status.Conditions = []condition{{Type: "Ready", Status: "False"}, {Type: "ContainersReady", Status: containersReady}}
+		if notes := (observation{p}).explainDelays(time.Now()); strings.Contains(fmt.Sprint(notes), "kubectl taint node m ") != isLost {
+			t.Errorf("ContainersReady=%s: %q", containersReady, notes)
+		}
+	}
+}
+
+func TestAWorkerThatIsBeingReplacedIsAwaited(t *testing.T) {
+	now, job, p := time.Now(), item{Kind: "Job"}, item{Kind: "Pod"}
+	p.Metadata.Labels, p.Metadata.Created, p.Status.Phase = map[string]string{roleLabel: "worker"}, now, "Pending"
+	if !(observation{job}).hasActiveWorker(now, false) || !(observation{job, p}).hasActiveWorker(now, false) {
+		t.Error("the results would be fetched before the new pod has saved its own")
+	}
+	if (observation{job}).hasActiveWorker(now, true) || (observation{job, p}).hasActiveWorker(now.Add(time.Hour), false) {
+		t.Error("a pod that never starts is awaited for ever")
+	}
+}
