@@ -61,6 +61,9 @@ func (c *nodesCollectCmd) Run(term console.Terminal) error {
 	if loaded, err = local.WriteReport(c.Dir); err != nil {
 		return err
 	}
+	for _, warning := range loaded.Summary.Warnings {
+		fmt.Fprintln(term.Err, "warning: "+display.ReplaceUnprintable(warning))
+	}
 	state := "is unfinished at"
 	if hasEnded(loaded.Summary) {
 		state = "has ended at"

@@ -44,7 +44,7 @@ func TestSeparationOutlivesFailures_Long(t *testing.T) {
 			return false
 		}
 		out, err := m.weir("status", "--at", "http://"+m.cluster.Nodes[0].HTTPAddr())
-		return err == nil && strings.Contains(out, "of the absent clients")
+		return err == nil && strings.Contains(out, "start worker-2")
 	})
 	m.kill("worker-1") // its clients rest, and register again
 	m.start("worker-1")

@@ -13,7 +13,7 @@ import (
 // attendance decides when a client without a worker leaves the run. Until then the client is held: its
 // round stays open, and counts as usual if the worker returns.
 //
-// A stop of the whole run must not look like the loss of some sites. A client therefore leaves only if
+// A stop of the whole run must not look like the loss of some sites. A client is therefore given up only if
 // its absence has a witness: a worker that has kept running meanwhile. A run without a witness is
 // unattended. When restarted workers join such a run, it pauses until the others are back. Whether a
 // worker has kept running shows in its heartbeats, so a new leader needs no entry in the log.
@@ -136,6 +136,8 @@ func (a *attendance) selectDepartures(gone []clientLastSeen, run *ledger.Ledger)
 			t.returnedClients = append(t.returnedClients, c.clientLastSeen)
 		case a.mustHold(c):
 			continue
+		case a.isUnattended: // a restart waits for stopped clients
+			leave = append(leave, clientLastSeen{id, c.windowCount, ledger.LeftStopped})
 		default:
 			leave = append(leave, c.clientLastSeen)
 		}
@@ -146,7 +148,9 @@ func (a *attendance) selectDepartures(gone []clientLastSeen, run *ledger.Ledger)
 
 func (a *attendance) mustHold(c heldClient) bool {
 	isSupervised := a.cfg.AwaitsWorkers && a.cfg.hasFixedDurations() && c.why == ""
-	return a.isUnattended || isSupervised || aggregate.WaitsForAll(a.cfg.Run.Aggregate.Policy) ||
+	// An asynchronous policy would take a round that spans an outage for the client's speed, unless the clock stands still.
+	spansOutage := a.isUnattended && (a.isPaused() || a.cfg.waitsForRounds())
+	return spansOutage || isSupervised || aggregate.WaitsForAll(a.cfg.Run.Aggregate.Policy) ||
 		a.sessions.leaseClock.now < min(a.holdUntil, c.since+protocol.RestartTimeout)
 }
 

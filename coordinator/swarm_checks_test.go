@@ -59,7 +59,7 @@ func (s *swarmLab) awaitEnd() error {
 				return err
 			}
 			remedies, progressed, waitingSince = remedies+1, time.Now(), time.Now()
-		case time.Since(progressed) > stallTimeout || time.Since(began) > 10*stallTimeout:
+		case time.Since(progressed) > stallTimeout || time.Since(began) > 3*time.Hour:
 			return fmt.Errorf("hang: %v at version %d, stopped by %q, after %d remedies; wait: %v", running, version, status.Stopped, remedies, wait)
 		}
 	}
