@@ -166,7 +166,8 @@ func (r *clusterRun) newObserver(p *display.Progress) local.Observer {
 		if s.Wait != nil && s.Stall != "" {
 			s.Stall = s.Wait.Reason // without the remedy: weir up restarts its workers itself
 		}
-		if w := s.Wait; w != nil && len(w.Clients) > 0 && s.Stall != "" && w.Code != replica.WaitForRestart && w.Reason != shownWait && !r.Quiet {
+		if w := s.Wait; w != nil && len(w.Clients) > 0 && s.Stall != "" && w.Code != replica.WaitForRestart &&
+			w.Reason != shownWait && !r.Quiet {
 			shownWait = w.Reason
 			p.PrintNotice(display.ReplaceUnprintable(shownWait))
 		}

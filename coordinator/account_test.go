@@ -169,7 +169,9 @@ func (b *updateAudit) replayed() (*replica.State[float64], []decidedUpdate) {
 		return s.ApplyLogged(replica.Logged{Bytes: entry}, func(e *replica.Effect) error {
 			if e.Kind == replica.AdmissionEntry && e.Decision != nil {
 				d := e.Decision
-				all = append(all, decidedUpdate{client: e.Command.Client, seq: e.Command.Seq, verdict: d.Verdict, reason: d.Reason, update: update})
+				all = append(all, decidedUpdate{
+					client: e.Command.Client, seq: e.Command.Seq, verdict: d.Verdict, reason: d.Reason, update: update,
+				})
 			}
 			if e.Decision == nil || e.Decision.Commit == nil {
 				return nil

@@ -137,13 +137,12 @@ func (l *leader[T]) expireLeases(ctx context.Context) error {
 	var leave []clientLastSeen
 	var rules ledger.Rules
 	l.withLockedState(func(s *replica.State[T]) {
-		leave, rules = l.attendance.selectDepartures(l.sessions.removeExpiredSessionsLocked(s.Ledger, s.Finished), s.Ledger), s.Ledger.Rules()
-		for id := range l.attendance.held { // its absence is no sign of a slow machine
-			if state := s.Ledger.Standing(id); state.Awaited {
-				l.n.alarms.RecordRoundStart(id, state.Seq, l.sessions.leaseClock.read())
-			}
-		}
+		gone := l.sessions.removeExpiredSessionsLocked(s.Ledger, s.Finished)
+		leave, rules = l.attendance.selectDepartures(gone, s.Ledger), s.Ledger.Rules()
 	})
+	for id := range l.attendance.held { // its absence is no sign of a slow machine
+		l.n.alarms.ResetRoundTime(id, l.sessions.leaseClock.read())
+	}
 	for _, g := range leave {
 		c := replica.NewLeave(rules, g.client, l.nextTimestamp(), g.why)
 		c.Seq = g.windowCount

@@ -80,9 +80,11 @@ func (q *updateQueue[T]) handleUpdate(ctx context.Context, u *update) error {
 		return nil // a resend of an update that is already proposed
 	case u.rejectionReason == ledger.NotFinite && aggregate.WaitsForAll(q.cfg.Run.Aggregate.Policy):
 		// The round stays open, so that the corrected trainer repeats it.
-		q.failures.stopReason = replica.Failure(fmt.Sprintf("client %d, round %d: %s", u.client, u.seq, cmp.Or(u.trainerError, nonFiniteReason)))
+		why := cmp.Or(u.trainerError, nonFiniteReason)
+		q.failures.stopReason = replica.Failure(fmt.Sprintf("client %d, round %d: %s", u.client, u.seq, why))
 		return nil
-	case u.seq > clientState.Seq || (q.cfg.hasFixedDurations() || q.attendance.delaysWorker(host)) && clientState.Awaited && u.seq == clientState.Seq:
+	case u.seq > clientState.Seq,
+		(q.cfg.hasFixedDurations() || q.attendance.delaysWorker(host)) && clientState.Awaited && u.seq == clientState.Seq:
 		old := q.earlyUpdates[clientRound{u.client, u.seq}]
 		q.earlyUpdates[clientRound{u.client, u.seq}], buffered = u, true
 		if old != nil {
@@ -329,8 +331,8 @@ func (q *updateQueue[T]) takeNextEvent() (u *update, tick bool, now int64) {
 		}
 		newestRound, arrives := k.Seq, s.Clients[i].Assigned+s.Fleet.Compute(i, k.Seq)
 		if isPaced {
-			if u := q.earlyUpdates[clientRound{i, k.Seq}]; u == nil || u.rejectionReason == ledger.None { // a failing client may start no further round
-				newestRound++
+			if u := q.earlyUpdates[clientRound{i, k.Seq}]; u == nil || u.rejectionReason == ledger.None {
+				newestRound++ // only a failing client may start no further round
 			}
 			if k.Seq > 1 { // the round began when the client's last update reached the ledger
 				arrives = max(s.Clients[i].Assigned, s.Clients[i].Arrived+s.Fleet.Compute(i, k.Seq))

@@ -93,9 +93,9 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		readParameters: func(v *ledger.Version[T]) ([]T, error) { return n.downloads.versions.readParameters(v) },
 	}
 	l.tasks = &taskScheduler[T]{
-		attendance: l.attendance,
-		cfg:        &n.cfg, log: n.log, loop: l, sessions: l.sessions, proposer: l.proposer, evaluator: l.evaluator, rateLimiter: n.rateLimiter,
-		mu: &n.mu, signedVersionLocked: n.signedVersionLocked, publish: n.publish, stopNode: n.cancelWithError,
+		cfg: &n.cfg, log: n.log, loop: l, sessions: l.sessions, attendance: l.attendance, proposer: l.proposer, evaluator: l.evaluator,
+		rateLimiter: n.rateLimiter,
+		mu:          &n.mu, signedVersionLocked: n.signedVersionLocked, publish: n.publish, stopNode: n.cancelWithError,
 		taskTimeByWorker: map[string]time.Duration{}, revokedTasksByWorker: map[string]int{}, timeout: initialTaskTimeout,
 	}
 	l.rules = &ruleRunner[T]{
@@ -169,5 +169,6 @@ func (n *node[T]) listSilentNodes() string {
 
 // needsFinalEvaluationLocked reports whether a worker still has to evaluate the final model.
 func (n *node[T]) needsFinalEvaluationLocked() bool {
-	return n.leader.Load() != nil && n.problem == nil && n.state.NeedsFinalEvaluation(n.evalQueue.isEvaluatedLocked(n.state.Ledger.Version()))
+	return n.leader.Load() != nil && n.problem == nil &&
+		n.state.NeedsFinalEvaluation(n.evalQueue.isEvaluatedLocked(n.state.Ledger.Version()))
 }

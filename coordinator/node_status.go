@@ -252,7 +252,8 @@ func (p *statusReporter[T]) workerStatuses() (all []web.WorkerStatus) {
 	for _, name := range slices.Sorted(maps.Keys(holders)) {
 		if _, listed := indexByName[name]; !listed {
 			indexByName[name] = len(all)
-			all = append(all, web.WorkerStatus{ID: name, Process: protocol.Place(holders[name]), Gone: sessions.readView().workers[name] == nil})
+			isGone := sessions.readView().workers[name] == nil
+			all = append(all, web.WorkerStatus{ID: name, Process: protocol.Place(holders[name]), Gone: isGone})
 		}
 	}
 	for _, w := range totals {

@@ -252,17 +252,18 @@ func (s *swarmLab) checkResults(r *record.Loaded, files map[string]string) error
 			files[record.SavedModel{Version: v.Version}.Path("")] == "" {
 			return fmt.Errorf("results: the model of version %d is lost", v.Version)
 		}
-		if s.cfg.Evaluate.By == "clients" && len(v.Metrics) > 0 && !strings.Contains(files["clients.csv"], fmt.Sprintf("\n%d,", v.Version)) {
+		rows := strings.Count(files["clients.csv"], fmt.Sprintf("\n%d,", v.Version))
+		if s.cfg.Evaluate.By == "clients" && len(v.Metrics) > 0 && rows == 0 {
 			return fmt.Errorf("results: clients.csv lacks version %d", v.Version)
 		}
-		rows := strings.Count(files["clients.csv"], fmt.Sprintf("\n%d,", v.Version))
 		mayBePartial := !s.plan.IsPlanned || !aggregate.Rounds(s.cfg.Aggregate.Policy) || v.Version+2 > r.Summary.Versions
 		if rows > 0 && rows < strings.Count(files["clients.csv"], "\n0,") && s.cfg.Clients.Maximum == 0 &&
 			(!mayBePartial || !strings.Contains(fmt.Sprint(r.Summary.Warnings), "evaluations lack")) {
 			return fmt.Errorf("results: only %d clients have evaluated version %d; warnings: %s", rows, v.Version, r.Summary.Warnings)
 		}
 	}
-	if m, has := r.Summary.Metrics[s.cfg.Checkpoint.Best]; has && (r.Summary.BestModel == nil || r.Summary.BestModel.Version != m.AtBestVersion) {
+	if m, has := r.Summary.Metrics[s.cfg.Checkpoint.Best]; has &&
+		(r.Summary.BestModel == nil || r.Summary.BestModel.Version != m.AtBestVersion) {
 		return fmt.Errorf("results: the best model is %+v, not that of version %d", r.Summary.BestModel, m.AtBestVersion)
 	}
 	if !s.plan.harmsWorkers() && strings.Contains(fmt.Sprint(r.Summary.Warnings), "no worker has evaluated") {

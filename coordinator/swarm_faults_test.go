@@ -80,7 +80,7 @@ func (s *swarmLab) takeDown(verb string, targets []string, variant int) {
 			s.fullDisks.Store(name, true)
 			sleepMs(2000)
 			s.nodes[name].stop(errKilled)
-			<-s.nodes[name].done
+			<-s.nodes[name].done //nolint:errcheck // the full disk may have ended the node
 			s.nodes[name].done <- nil
 			s.fullDisks.Delete(name)
 			fallthrough
@@ -121,7 +121,8 @@ func (s *swarmLab) restart(names []string, gapMs int) error {
 func (s *swarmLab) loseNodes(f swarmFault) error {
 	isUnready := func(id string) bool {
 		n := s.findStatus(id)
-		return n == nil || n.Ready(s.t.Context()) != nil || !slices.Contains([]string{web.RoleLeader, web.RoleFollower}, n.nodeStatus().Role)
+		return n == nil || n.Ready(s.t.Context()) != nil ||
+			!slices.Contains([]string{web.RoleLeader, web.RoleFollower}, n.nodeStatus().Role)
 	}
 	for i := range s.ids {
 		if len(s.ids) == 1 || s.plan.Exits || i > 0 && f.Kind != "wipe nodes in turn" {

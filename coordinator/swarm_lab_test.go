@@ -184,7 +184,8 @@ func (s *swarmLab) findStatus(id string) *statusReporter[float32] {
 
 func (s *swarmLab) findLeader() string {
 	ids := sorted(s.nodes)
-	return ids[max(0, slices.IndexFunc(ids, func(id string) bool { return s.findStatus(id) != nil && s.findStatus(id).findSessions() != nil }))]
+	leads := func(id string) bool { return s.findStatus(id) != nil && s.findStatus(id).findSessions() != nil }
+	return ids[max(0, slices.IndexFunc(ids, leads))]
 }
 
 func (s *swarmLab) readStatus() web.Status {
@@ -299,7 +300,8 @@ func (s *swarmLab) resume(outcome string, sets ...string) error {
 	s.startProcesses(sorted(s.nodes)...)
 	if !pollUntil(stallTimeout, func() bool {
 		return !slices.ContainsFunc(sorted(s.nodes), func(id string) bool {
-			return s.findStatus(id) == nil || s.findStatus(id).runStatus().Stopped == stopped || s.findStatus(id).Ready(s.t.Context()) != nil
+			n := s.findStatus(id)
+			return n == nil || n.runStatus().Stopped == stopped || n.Ready(s.t.Context()) != nil
 		})
 	}) {
 		return fmt.Errorf("resume: the run stays stopped by %q", stopped)

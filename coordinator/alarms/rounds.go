@@ -67,6 +67,13 @@ func (a *Board) RecordRoundStart(id uint32, seq uint64, now time.Duration) {
 	}
 }
 
+// ResetRoundTime counts the time of a client's round from now on.
+func (a *Board) ResetRoundTime(id uint32, now time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.clientStatsLocked(id).roundStats.assignedAt = now
+}
+
 // RecordRoundEnd records that a client's update has arrived, which completes its round.
 func (a *Board) RecordRoundEnd(id uint32, seq uint64, now time.Duration) {
 	a.mu.Lock()

@@ -81,7 +81,9 @@ def check_model(folder, run):
     train = runpy.run_path(str(folder / "train.py"))["train"]
     x, momentum, states = np.zeros(6), 0, [{}, {}, {}]
     for _ in range(VERSIONS):
-        change = np.average([train(site, x, states[site]) - x for site in range(3)], axis=0, weights=SAMPLES)
+        change = np.average(
+            [train(site, x, states[site]) - x for site in range(3)], axis=0, weights=SAMPLES
+        )
         momentum = 0.9 * momentum + change
         x = x + 0.7 * (change + 0.9 * momentum)
     difference = abs(load_file(run / "model.safetensors")["x"] - x).max()
@@ -90,13 +92,20 @@ def check_model(folder, run):
 
 
 def test_planned_stops_change_nothing(tmp_path, start):
-    sockets = {name: socket.create_server(("127.0.0.1", 0)) for name in ("raft", "nats", "routes", "http")}
-    node = {"id": "server", "host": "127.0.0.1"} | {name: s.getsockname()[1] for name, s in sockets.items()}
+    sockets = {
+        name: socket.create_server(("127.0.0.1", 0)) for name in ("raft", "nats", "routes", "http")
+    }
+    node = {"id": "server", "host": "127.0.0.1"} | {
+        name: s.getsockname()[1] for name, s in sockets.items()
+    }
     workers = [{"id": f"site-{i}", "clients": i} for i in range(3)]
     (tmp_path / "cluster.yaml").write_text(json.dumps({"nodes": [node], "workers": workers}))
     for s in sockets.values():
         s.close()
-    run, flags = tmp_path / "nodes/run/server/run", "--config run.yaml --cluster cluster.yaml --job --id"
+    run, flags = (
+        tmp_path / "nodes/run/server/run",
+        "--config run.yaml --cluster cluster.yaml --job --id",
+    )
     rng = np.random.default_rng(1)
 
     def count_rows():
@@ -104,7 +113,9 @@ def test_planned_stops_change_nothing(tmp_path, start):
 
     for stop in range(STOPS + 1):
         rows, processes = max(2, count_rows()), [start(f"coordinator {flags} server")]
-        for site, gap in zip(rng.permutation(3), [0, rng.uniform(0, MAX_GAP), MAX_GAP], strict=True):
+        for site, gap in zip(
+            rng.permutation(3), [0, rng.uniform(0, MAX_GAP), MAX_GAP], strict=True
+        ):
             time.sleep(gap if stop else 0)
             processes.append(start(f"worker {flags} site-{site}"))
         if stop == STOPS:
