@@ -42,6 +42,9 @@ type launchStartCmd struct{ launchArg }
 // Run submits a launch, or continues it.
 func (c *launchStartCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
+		if advice := adviseAfterFailedLaunch(l.ReadResults().Dir); advice != "" {
+			return console.Usagef("%s has failed; %s", l.Name, advice)
+		}
 		if err := b.Start(ctx); err != nil {
 			return err
 		}
@@ -120,7 +123,8 @@ func (c *launchFetchCmd) fetchResultsLocked(
 			fmt.Fprintf(term.Err, "weir: a machine does not answer, but %s has all results already\n", out)
 			return out, os.RemoveAll(incoming)
 		} else if missing != nil {
-			fmt.Fprintf(term.Err, "weir: warning: some results are missing; repeat this command when their machines answer:\n%v\n", err)
+			fmt.Fprintf(term.Err, "weir: warning: some results are missing; repeat this command when their machines answer, "+
+				"or give them up with delete --force:\n%v\n", err)
 			err = nil
 		}
 		err = cmp.Or(err, (&nodesCollectCmd{Dir: out}).Run(term)) // after an error, the logs may still explain it
@@ -154,7 +158,19 @@ func (c *launchFetchCmd) reportOutcome(
 	if outcome == nil && !hasEnded(loaded.Summary) {
 		outcome = errors.New("the workers have finished, but no node has written its record yet: repeat this command")
 	}
+	if advice := adviseAfterFailedLaunch(out); advice != "" {
+		fmt.Fprintln(term.Err, "weir: "+advice)
+	}
 	return cmp.Or(checkRunResult(loaded.Summary), outcome)
+}
+
+// adviseAfterFailedLaunch returns the next step if an error has ended the fetched run after some training, and otherwise "".
+func adviseAfterFailedLaunch(results string) string {
+	if s, _, err := record.ReadSummary(results); results == "" || err != nil || s.StoppedBy != "error" || s.Versions == 0 {
+		return ""
+	}
+	return "a launch keeps its code: correct the program, and launch it with a new --name and --set " +
+		words.ShellQuote("problem.start="+filepath.Join(results, "model.safetensors"))
 }
 
 func hasEnded(s record.Summary) bool { return s.StoppedBy != "killed" && s.StoppedBy != "interrupt" }

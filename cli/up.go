@@ -274,6 +274,9 @@ func (r *clusterRun) create() error {
 // reopen prepares to resume a run with its stored config.
 func (r *clusterRun) reopen() (err error) {
 	if !record.OnCluster(r.dir) {
+		if err := runfolder.RefuseFetchedRun(r.dir); err != nil {
+			return err
+		}
 		return console.Usagef("--resume %s: this run is a simulation: use weir sim --resume %s", r.dir, r.dir)
 	}
 	if r.folderLock, err = runfolder.LockForResume(r.dir, r.cfg, r.Set); err != nil {

@@ -107,7 +107,8 @@ func (t *taskScheduler[T]) updateWorkersReconnectedLocked(s *replica.State[T]) b
 
 // updateHoldLocked records and reports whether an evaluation by the clients waits, like the round, for held clients.
 func (t *taskScheduler[T]) updateHoldLocked(s *replica.State[T]) bool {
-	mayLackClient := t.isOnHold || len(t.attendance.held)+len(t.sessions.departedClients) > 0
+	isStarting := t.Evaluate == 0 && cmp.Or(t.evaluator.queue.current, t.evaluator.queue.next) != nil
+	mayLackClient := t.isOnHold || isStarting && t.cfg.waitsForRounds() || len(t.attendance.held)+len(t.sessions.departedClients) > 0
 	t.isOnHold = mayLackClient && s.Ledger.Stopped() == "" && t.lacksPresentClient(s)
 	return t.isOnHold
 }
@@ -116,7 +117,8 @@ func (t *taskScheduler[T]) lacksPresentClient(s *replica.State[T]) bool {
 	for i := range uint32(s.Ledger.Clients()) {
 		// A worker hosts its clients from its first heartbeat on, but gets tasks only once its join is in the log.
 		host := t.sessions.clientHosts.get(i)
-		if s.Ledger.Standing(s.FindContributor(i)).Present && (host == nil || len(host.clients) == 0) {
+		isLacking := host == nil || len(host.clients) == 0 || t.Evaluate == 0 && !t.sessions.isConnected(i)
+		if isLacking && s.Ledger.Standing(s.FindContributor(i)).Present {
 			return true
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"weir/aggregate"
 	"weir/client"
 	"weir/fleet"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/selection"
@@ -244,7 +243,7 @@ func (r *plainRounds[T]) reencodeAfterReset(f *flight[T]) {
 // scheduleArrival schedules the end of an upload that has the given bytes left, or an earlier dropout.
 func (r *plainRounds[T]) scheduleArrival(f *flight[T], bytes int) {
 	at, kind := r.fleet.Through(f.client, r.timeline.now, r.timeline.now+r.fleet.Up(f.client, f.seq, bytes)), uint8(eventUpdateArrived)
-	if at == r.timeline.now && semantics.Has(r.replica.Ledger.Rules(), semantics.IdleClientsExpire) { // even a free upload needs a link
+	if at == r.timeline.now && aggregate.WaitsForAll(r.config.Aggregate.Policy) { // no lease expires, so even a free upload must wait
 		at = r.fleet.Through(f.client, at, at+1) - 1
 	}
 	if f.dropoutTime < at {

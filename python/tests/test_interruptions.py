@@ -1,4 +1,4 @@
-"""DiLoCo at three unequal sites equals a hand-written loop, however it is interrupted. The rounds take their real time."""
+"""DiLoCo at three unequal sites equals a hand-written loop, however it is interrupted."""
 
 import json
 import os
@@ -62,7 +62,7 @@ stop: {{versions: {VERSIONS}}}
 
 @pytest.fixture
 def start(tmp_path):
-    """Returns a function that starts a command of weir in a folder with the trainer and the config."""
+    """Returns a function that starts a command of weir beside the trainer and the config."""
     (tmp_path / "train.py").write_text(TRAINER)
     (tmp_path / "run.yaml").write_text(CONFIG)
     processes = []

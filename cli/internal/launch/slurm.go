@@ -133,7 +133,7 @@ func (l *Launch) CheckLastJob() error {
 	case !l.hasSlurmState():
 		return &Failure{"the job has ended before its run began:\n    " + readLogEnd(log)}
 	case !l.readSignals().areAllDone(l.Plan):
-		return &Failure{fmt.Sprintf("the job has ended before its run: see %s, and continue with %s",
+		return &Failure{fmt.Sprintf("the job has ended before its run, or is paused: see %s, and continue with %s",
 			l.joinPath(jobLogFile), l.FormatCommand("start"))}
 	}
 	return nil

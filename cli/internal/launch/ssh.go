@@ -198,6 +198,10 @@ func (s *sshBackend) Observe(ctx context.Context) (State, error) {
 		state.Stage, state.Why = Failed, "the run lacks a worker or a majority of its nodes"+resume
 		fallthrough
 	default:
+		if in.findInPhases(phaseUnreachable) != nil {
+			state.Notes = append(state.Notes, fmt.Sprintf("when a machine is back: %s; if it is lost: %s --remove MACHINE --force",
+				s.FormatCommand("start"), s.FormatCommand("scale")))
+		}
 		for _, p := range in {
 			if phase, _ := in.describe(p); phase == phaseKilled || phase == phaseStopped {
 				state.Notes = append(state.Notes, fmt.Sprintf("%s on %s does not run: %s starts it", p.ID, p.Machine,

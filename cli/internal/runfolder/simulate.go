@@ -157,6 +157,8 @@ func (j *Run) discardUnstartedRun(err error) error {
 	by, _ := record.StoppedBy(j.Dir) // already read without error by checkResumable
 	s, _, _ := record.ReadSummary(j.Dir)
 	switch nothing := errors.Is(err, simulate.ErrNothingToResume); {
+	case nothing && s.Kind == "cluster":
+		err = RefuseFetchedRun(j.Dir)
 	case nothing && by != "":
 		err = console.Usagef("--resume %s: the run has no checkpoint (sweeps, very large runs and older releases keep none): begin again with: %s",
 			j.Dir, j.RerunCommand+j.DataFlag)
@@ -168,4 +170,13 @@ func (j *Run) discardUnstartedRun(err error) error {
 			j.Dir, j.Config.Checkpoint.Every.Time, filepath.Join(j.Dir, "config.yaml"))
 	}
 	return errors.Join(err, j.Record.Close())
+}
+
+// RefuseFetchedRun returns an error for --resume if a folder without a cluster's state has a cluster's record.
+func RefuseFetchedRun(dir string) error {
+	if s, _, _ := record.ReadSummary(dir); s.Kind != "cluster" {
+		return nil
+	}
+	return console.Usagef("--resume %s: the run's state is on its cluster: continue it there, "+
+		"or begin a new run from its model with problem.start", dir)
 }
