@@ -50,6 +50,8 @@ func (s *swarmLab) awaitEnd() error {
 		if status.Updates.Refused > refused { // refusals lead to an exclusion
 			refused, progressed = status.Updates.Refused, time.Now()
 		}
+		// The workers of a stopped run exit if its nodes stay away. The run then asks for them, and ends with a warning.
+		s.hasLostEvaluators = s.hasLostEvaluators || status.Stopped != "" && wait != nil && wait.Code == replica.WaitForRestart
 		if status.Wait != wait {
 			wait, waitingSince = status.Wait, time.Now()
 		}
@@ -127,13 +129,14 @@ func (s *swarmLab) chooseRemedy(w *replica.Wait) string {
 // applyRemedy checks that a wait is true, and that a new leader states it too. It then does what the wait advises.
 func (s *swarmLab) applyRemedy(w *replica.Wait) error {
 	s.outcomes = append(s.outcomes, "wait for "+string(w.Code))
+	running, _ := s.listUnfinished()
 	for _, site := range w.Sites {
-		if s.workers[site] != nil && !strings.Contains(w.Remedy, "restart ") {
+		if slices.Contains(running, site) && !strings.Contains(w.Remedy, "restart ") {
 			return fmt.Errorf("false wait: %s runs, but the run is %v", site, w)
 		}
 	}
 	for _, shown := range s.findStatus(s.findLeader()).workerStatuses() {
-		if shown.Gone && s.workers[shown.ID] != nil {
+		if shown.Gone && slices.Contains(running, shown.ID) {
 			return fmt.Errorf("status: %s runs, but is shown as gone", shown.ID)
 		}
 	}
@@ -266,7 +269,7 @@ func (s *swarmLab) checkResults(r *record.Loaded, files map[string]string) error
 		(r.Summary.BestModel == nil || r.Summary.BestModel.Version != m.AtBestVersion) {
 		return fmt.Errorf("results: the best model is %+v, not that of version %d", r.Summary.BestModel, m.AtBestVersion)
 	}
-	if !s.plan.harmsWorkers() && strings.Contains(fmt.Sprint(r.Summary.Warnings), "no worker has evaluated") {
+	if !s.plan.harmsWorkers() && !s.hasLostEvaluators && strings.Contains(fmt.Sprint(r.Summary.Warnings), "no worker has evaluated") {
 		return errors.New("results: the final model was not evaluated")
 	}
 	return nil
@@ -311,7 +314,8 @@ func (s *swarmLab) checkRounds(r *record.Loaded, dir string) error {
 	}
 	warnings := strings.Join(r.Summary.Warnings, "\n")
 	if isStated := strings.Contains("\n"+warnings, fmt.Sprintf("\n%d of %d versions, from", partial, r.Summary.Versions)); partial > 0 &&
-		(!isStated || s.plan.IsPlanned || f.WaitForAll && !s.hasRetired) || partial == 0 && strings.Contains(warnings, "without some sites") {
+		(!isStated || s.plan.IsPlanned || f.WaitForAll && !s.hasRetired) ||
+		partial == 0 && strings.Contains(warnings, "without some sites") {
 		return fmt.Errorf("rounds: %d versions lack a client; warnings: %s", partial, warnings)
 	}
 	if !s.plan.IsPlanned {

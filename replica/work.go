@@ -21,7 +21,8 @@ func addLocalWork(all []LocalWork, client uint32, steps int, samples uint64) []L
 
 // fillInSamples lets steps stand for samples if no client has reported any.
 func fillInSamples(all []LocalWork, rules ledger.Rules) []LocalWork {
-	if !semantics.Has(rules, semantics.StepsForUnknownSamples) || slices.ContainsFunc(all, func(w LocalWork) bool { return w.Samples > 0 }) {
+	if !semantics.Has(rules, semantics.StepsForUnknownSamples) ||
+		slices.ContainsFunc(all, func(w LocalWork) bool { return w.Samples > 0 }) {
 		return all
 	}
 	all = slices.Clone(all)

@@ -12,7 +12,8 @@ import (
 
 // Two of four clients are offline. Once their leases have expired, every round has the other two.
 func TestOfflineClientsAreNotSelected(t *testing.T) {
-	sets := withOutages(t, "[[9], [0], [1], [2]]", [4]string{"[20, 1000]", "[20, 1000]"}, "aggregate={kind: fedavg}", "clients.concurrency=2")
+	sets := withOutages(t, "[[9], [0], [1], [2]]", [4]string{"[20, 1000]", "[20, 1000]"},
+		"aggregate={kind: fedavg}", "clients.concurrency=2")
 	before := simulated(t, "worked.yaml", append(sets, "stop.time=32s")...).Summary
 	after := simulated(t, "worked.yaml", append(sets, "stop.time=64s")...).Summary
 	if versions := after.Versions - before.Versions; versions < 26 || after.Updates.Sent-before.Updates.Sent < 2*versions-1 {

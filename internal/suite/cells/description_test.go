@@ -36,7 +36,8 @@ func TestEveryKeyOfTheAlgorithmChangesTheDescription_Full(t *testing.T) {
 					delete(cell, l.key)
 				}
 				changed, err := config.New(slices.Concat(g.base, cell.Sets())...)
-				if err != nil || bytes.Equal(own.YAML(), changed.YAML()) || len(config.CompareSettings([]config.Config{own, changed})) == 0 {
+				if err != nil || bytes.Equal(own.YAML(), changed.YAML()) ||
+					len(config.CompareSettings([]config.Config{own, changed})) == 0 {
 					continue
 				}
 				cells, keys[l.key] = cells+1, true
