@@ -77,7 +77,7 @@ func (s *swarmLab) checkExclusion() error {
 		}
 		return ""
 	}
-	if s.hasSeenExclusion || s.plan.Exits || s.plan.harmsWorkers() || readStanding() != replica.Excluded {
+	if s.hasSeenExclusion || s.resumes.Load() || s.plan.Exits || s.plan.harmsWorkers() || readStanding() != replica.Excluded {
 		return nil
 	}
 	leader := s.findLeader()
@@ -190,7 +190,7 @@ func (s *swarmLab) checkRecordIsFinal() error {
 	sleepMs(3000)
 	s.startProcesses(first)
 	if sleepMs(15000); !maps.Equal(before, s.readFolder(first)) || summary != readSummary() {
-		return errors.New("final: a restart has changed a finished record")
+		return fmt.Errorf("final: a restart has changed a finished record from\n%s\nto\n%s", summary, readSummary())
 	}
 	return nil
 }

@@ -124,7 +124,7 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 	if s.Error == "" && config.IsStopCondition(s.StoppedBy) {
 		all = append(all, r.missingClientsWarning(committed, shares))
 	}
-	if s.Error == "" && j.Latest != nil && j.AtFinish.lacksFinalMetrics() {
+	if s.Error == "" && len(j.Latest) > 0 && j.AtFinish.lacksFinalMetrics() {
 		all = append(all, fmt.Sprintf("no worker has evaluated the final model, version %d: the reported metrics are from an earlier version", s.Versions))
 	}
 	if s.Error == "" && j.Coverage.Partial == 0 { // an error or a missing site is more informative than these warnings

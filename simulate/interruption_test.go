@@ -24,7 +24,7 @@ func TestOfflineClientsAreNotSelected(t *testing.T) {
 func TestWaitForAllOutlastsAnOutage(t *testing.T) {
 	train := func(outage, waits string) float64 {
 		return simulated(t, "worked.yaml", withOutages(t, "[[9], [0], [1], [2]]", [4]string{outage},
-			"aggregate={kind: fedavg, wait_for_all: "+waits+"}", "stop.versions=8")...).Summary.Theta[0]
+			"aggregate={kind: fedavg, wait_for_all: "+waits+", memory: none}", "stop.versions=20")...).Summary.Theta[0]
 	}
 	want, waiting, going := train("", "false"), train("[3, 500]", "true"), train("[3, 500]", "false")
 	if math.Abs(waiting-want) > 1e-6 || math.Abs(going-want) < 0.1 {
