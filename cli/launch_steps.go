@@ -132,7 +132,7 @@ func (c *stepReceiveCmd) Run() error {
 }
 
 // withSlurmTask calls use with the launch, and with this process's place in its job.
-func (a launchArg) withSlurmTask(use func(*launch.Launch, launch.SlurmTask) error) error {
+func (a launchArg) withSlurmTask(use func(launch.SlurmJob, launch.SlurmTask) error) error {
 	l, err := launch.Open(a.Dir)
 	if err != nil {
 		return err
@@ -141,28 +141,30 @@ func (a launchArg) withSlurmTask(use func(*launch.Launch, launch.SlurmTask) erro
 	if err != nil {
 		return err
 	}
-	return use(l, task)
+	return use(launch.SlurmJob{Launch: l}, task)
 }
 
 type stepProbeCmd struct{ launchArg }
 
 // Run prints the addresses of this task's nodes.
 func (c *stepProbeCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.withSlurmTask(func(l *launch.Launch, t launch.SlurmTask) error { return l.ProbeMachine(ctx, term.Out, t) })
+	return c.withSlurmTask(func(j launch.SlurmJob, t launch.SlurmTask) error { return j.ProbeMachine(ctx, term.Out, t) })
 }
 
 type stepPlaceCmd struct{ launchArg }
 
 // Run writes a job's cluster file for the addresses on stdin.
 func (c *stepPlaceCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.withBackend(term, func(l *launch.Launch, _ launch.Backend) error { return l.PlaceNodes(ctx, os.Stdin) })
+	return c.withBackend(term, func(l *launch.Launch, _ launch.Backend) error {
+		return launch.SlurmJob{Launch: l}.PlaceNodes(ctx, os.Stdin)
+	})
 }
 
 type stepTaskCmd struct{ launchArg }
 
 // Run runs the processes of one task.
 func (c *stepTaskCmd) Run(ctx context.Context) error {
-	return c.withSlurmTask(func(l *launch.Launch, t launch.SlurmTask) error { return l.RunTask(ctx, t) })
+	return c.withSlurmTask(func(j launch.SlurmJob, t launch.SlurmTask) error { return j.RunTask(ctx, t) })
 }
 
 type stepEndCmd struct{ launchFetchCmd }
@@ -170,10 +172,11 @@ type stepEndCmd struct{ launchFetchCmd }
 // Run makes the run folder at the end of a job, and gives the job its exit status.
 func (c *stepEndCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
-		if l.RequeueBrokenJob(ctx) {
+		job := launch.SlurmJob{Launch: l}
+		if job.RequeueBrokenJob(ctx) {
 			return nil
 		}
-		return c.reportOutcome(ctx, term, l, b, l.CheckLastJob())
+		return c.reportOutcome(ctx, term, l, b, job.CheckLastJob())
 	})
 }
 

@@ -39,7 +39,7 @@ type Backend interface {
 func (l *Launch) NewBackend(term console.Terminal) Backend {
 	switch l.Kind {
 	case SlurmRun:
-		return &slurm{Launch: l, term: term}
+		return &slurm{SlurmJob: SlurmJob{l}, term: term}
 	case SSHRun:
 		return &sshBackend{Launch: l, term: term}
 	default:
@@ -96,7 +96,7 @@ const (
 	changeTimeout = 15 * time.Minute
 )
 
-func sleep(ctx context.Context, d time.Duration) error {
+func awaitDelay(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
@@ -140,25 +140,25 @@ func (l *Launch) WithFetchLock(ctx context.Context, term console.Terminal, use f
 func (l *Launch) withNamedLock(ctx context.Context, term console.Terminal, name string, use func() error) error {
 	notes := notePrinter{out: term.Err}
 	return pollUntil(ctx, func() (bool, error) {
-		if err := l.reload(); err != nil { // locking would make a deleted folder again
+		if err := l.reloadFolder(); err != nil { // locking would make a deleted folder again
 			return false, err
 		}
 		lock, err := dirlock.Lock(l.joinPath("locks", name))
 		if errors.Is(err, dirlock.ErrLocked) {
-			notes.print("waiting for another command on " + l.Dir)
+			notes.printNew("waiting for another command on " + l.Dir)
 			return false, nil
 		} else if err != nil {
 			return false, err
 		}
 		defer lock.Close()
-		if err := l.reload(); err != nil {
+		if err := l.reloadFolder(); err != nil {
 			return false, err
 		}
 		return true, use()
 	})
 }
 
-func (l *Launch) reload() error {
+func (l *Launch) reloadFolder() error {
 	current, err := Open(l.Dir)
 	if err == nil {
 		*l = *current

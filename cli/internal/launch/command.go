@@ -59,7 +59,7 @@ func pollUntil(ctx context.Context, check func() (isDone bool, err error)) error
 		default:
 			lastAnswer = time.Now()
 		}
-		if err := sleep(ctx, chooseWaitInterval(began)); err != nil {
+		if err := awaitDelay(ctx, chooseWaitInterval(began)); err != nil {
 			return err
 		}
 	}

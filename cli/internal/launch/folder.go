@@ -168,7 +168,7 @@ func (l *Launch) writeFiles(project Project) error {
 	var write func(Project) error
 	switch l.Kind {
 	case SlurmRun:
-		write = l.writeSlurmFiles
+		write = SlurmJob{l}.writeSlurmFiles
 	case SSHRun:
 		write = l.writeSSHFiles
 	default:

@@ -90,7 +90,7 @@ func (h *Hosts) startProcesses(ctx context.Context, processes []Process) error {
 	}
 	if len(nodes) > 0 { // otherwise somebody may start them later
 		if err := h.checkReach(ctx, workers); err != nil {
-			return cmp.Or(h.inspect(ctx, nodes).findInPhases(phaseFailed, phaseFinished), err)
+			return cmp.Or(h.inspectProcesses(ctx, nodes).findInPhases(phaseFailed, phaseFinished), err)
 		}
 	}
 	return h.startTogether(ctx, workers)
@@ -100,7 +100,7 @@ func (h *Hosts) startProcesses(ctx context.Context, processes []Process) error {
 func (h *Hosts) awaitWorkers(ctx context.Context, processes []Process) error {
 	began := time.Now()
 	return pollUntil(ctx, func() (bool, error) {
-		in := h.inspect(ctx, processes)
+		in := h.inspectProcesses(ctx, processes)
 		if in.findOutcome() != "" {
 			return true, nil
 		}
@@ -197,7 +197,7 @@ func (h *Hosts) changeWorkers(ctx context.Context, in inspection, c workerChange
 		return nil
 	}
 	return undoChange(ctx, err, func(ctx context.Context) error {
-		answering := h.inspect(ctx, both).selectProcesses(isAnswering) // a lost machine may be the cause
+		answering := h.inspectProcesses(ctx, both).selectProcesses(isAnswering) // a lost machine may be the cause
 		isLost := func(p Process) bool { return !slices.Contains(listIDs(answering), p.ID) }
 		return errors.Join(h.moveClients(ctx, answering, movesBack),
 			h.restartWorkers(ctx, slices.DeleteFunc(old, isLost), slices.DeleteFunc(alive, isLost), c.restore))
@@ -222,7 +222,7 @@ func (h *Hosts) restartWorkers(ctx context.Context, all, started []Process, save
 	if err := save(); err != nil {
 		return err
 	}
-	if err := cmp.Or(h.sendCluster(ctx, all), sleep(ctx, usersReloadDelay)); err != nil {
+	if err := cmp.Or(h.sendCluster(ctx, all), awaitDelay(ctx, usersReloadDelay)); err != nil {
 		return err
 	}
 	if err := h.startTogether(ctx, started); err != nil {

@@ -48,7 +48,7 @@ type processState struct {
 // inspection has the state of each process, the nodes first.
 type inspection []processState
 
-func (h *Hosts) inspect(ctx context.Context, processes []Process) (all inspection) {
+func (h *Hosts) inspectProcesses(ctx context.Context, processes []Process) (all inspection) {
 	for _, p := range append(selectRole(processes, nodeRole), selectRole(processes, workerRole)...) {
 		all = append(all, processState{Process: p})
 	}
@@ -126,8 +126,8 @@ const (
 	phaseFailed
 )
 
-// describe returns the phase of one of the processes, and a sentence about it.
-func (in inspection) describe(s processState) (phase, string) {
+// describeProcess returns the phase of one of the processes, and a sentence about it.
+func (in inspection) describeProcess(s processState) (phase, string) {
 	isWorkerDone := s.Role == workerRole && (in.findOutcome() != "" && s.status == "0" || strings.Contains(s.logEnd, "the run has stopped"))
 	switch {
 	case s.err != nil:
@@ -151,7 +151,7 @@ func (in inspection) describe(s processState) (phase, string) {
 // listInPhases returns a sentence for each process in one of these phases.
 func (in inspection) listInPhases(phases ...phase) (sentences []string) {
 	for _, s := range in {
-		if p, sentence := in.describe(s); slices.Contains(phases, p) {
+		if p, sentence := in.describeProcess(s); slices.Contains(phases, p) {
 			sentences = append(sentences, maskLines(sentence))
 		}
 	}
@@ -190,7 +190,7 @@ const lingerTimeout = time.Minute
 // stopwatch measures for how long a condition has held.
 type stopwatch struct{ since time.Time }
 
-func (w *stopwatch) measure(holds bool) time.Duration {
+func (w *stopwatch) measureDuration(holds bool) time.Duration {
 	if !holds {
 		w.since = time.Time{}
 		return 0

@@ -85,7 +85,7 @@ func (k *kubernetes) awaitPods(ctx context.Context) error {
 		if why := cmp.Or(o.findFailure(k.Nodes, time.Now()), k.explainRefusal(ctx, o)); why != "" {
 			return true, errors.New(why)
 		}
-		notes.print(append(k.uploadProject(ctx, o), o.explainDelays(time.Now())...)...)
+		notes.printNew(append(k.uploadProject(ctx, o), o.explainDelays(time.Now())...)...)
 		isStarting := slices.ContainsFunc(o.selectItems("Pod"), func(p item) bool {
 			return p.Status.Phase == "Pending" && !p.isUnschedulable(time.Now())
 		})

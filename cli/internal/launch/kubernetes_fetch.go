@@ -48,7 +48,7 @@ func (k *kubernetes) withReaders(ctx context.Context, m *manifests, use func() e
 	notes, began := notePrinter{out: k.term.Err}, time.Now()
 	err = pollUntil(ctx, func() (bool, error) {
 		readers, err := k.listItems(ctx, "pods", k.buildSelector(readerRole))
-		notes.print(readers.explainDelays(time.Now())...)
+		notes.printNew(readers.explainDelays(time.Now())...)
 		isStarting := slices.ContainsFunc(readers, func(p item) bool {
 			return p.Status.Phase == "Pending" && p.findImageFailure(time.Now()) == ""
 		})

@@ -74,7 +74,7 @@ func AwaitNodes(ctx context.Context, clusterPath string, timeout time.Duration) 
 		if time.Now().After(deadline) {
 			return errors.New(unreachablePrefix + strings.Join(causes, "; "))
 		}
-		if err := sleep(ctx, signalPollInterval); err != nil {
+		if err := awaitDelay(ctx, signalPollInterval); err != nil {
 			return err
 		}
 	}

@@ -35,7 +35,7 @@ func (s *Script) printStates(in inspection) (err error) {
 		return nil
 	}
 	for _, p := range in {
-		phase, sentence := in.describe(p)
+		phase, sentence := in.describeProcess(p)
 		if fmt.Fprintln(s.Term.Out, maskLines(sentence)); phase > phaseFinished {
 			fmt.Fprintf(s.Term.Err, "cluster: see %s on %s\n", p.ID, p.Machine)
 			err = ErrReported
@@ -46,7 +46,7 @@ func (s *Script) printStates(in inspection) (err error) {
 
 // Status also fails if a process has finished: job scripts wait with a loop on it.
 func (s *Script) Status(ctx context.Context) error {
-	in := s.inspect(ctx, s.Processes)
+	in := s.inspectProcesses(ctx, s.Processes)
 	if err := s.printStates(in); err != nil || in.findInPhases(phaseFinished) != nil {
 		return ErrReported
 	}
@@ -59,13 +59,13 @@ func (s *Script) Wait(ctx context.Context, formatProgress func(web.Status) strin
 	var silence, lingering stopwatch
 	notes, lastLine := notePrinter{out: s.Term.Err}, time.Now()
 	return pollUntil(ctx, func() (bool, error) {
-		in := s.inspect(ctx, s.Processes)
+		in := s.inspectProcesses(ctx, s.Processes)
 		lost := in.listInPhases(phaseUnreachable)
 		isActive := slices.ContainsFunc(in, func(p processState) bool {
 			return isAlive(p) && (p.endedBy == "" || !slices.Contains(p.Flags, "--stay"))
 		})
-		isLingering := lingering.measure(isActive && in.findOutcome() != "" && in.findInPhases(phaseSaving) == nil) > lingerTimeout
-		isOver := silence.measure(len(lost) > 0) > maxSilence || !isActive && len(lost) == 0
+		isLingering := lingering.measureDuration(isActive && in.findOutcome() != "" && in.findInPhases(phaseSaving) == nil) > lingerTimeout
+		isOver := silence.measureDuration(len(lost) > 0) > maxSilence || !isActive && len(lost) == 0
 		switch {
 		case s.IsDryRun || ctx.Err() != nil:
 			return true, ctx.Err()
@@ -80,7 +80,7 @@ func (s *Script) Wait(ctx context.Context, formatProgress func(web.Status) strin
 			}
 			return true, nil
 		}
-		if notes.print(lost...); time.Since(lastLine) > maxWaitInterval {
+		if notes.printNew(lost...); time.Since(lastLine) > maxWaitInterval {
 			lastLine = time.Now()
 			if status := s.readStatus(ctx, in); status != nil {
 				fmt.Fprintln(s.Term.Err, maskLines(status.Run+": "+formatProgress(*status)))
@@ -132,7 +132,7 @@ func (s *Script) Collect(ctx context.Context, dir, run string) error {
 		if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(fetched, 0o777)); err != nil {
 			return err
 		}
-		for _, sentence := range s.inspect(ctx, selectRole(s.Processes, workerRole)).listInPhases(phaseSaving) {
+		for _, sentence := range s.inspectProcesses(ctx, selectRole(s.Processes, workerRole)).listInPhases(phaseSaving) {
 			fmt.Fprintf(s.Term.Err, "%s: wait, and collect again\n", sentence)
 		}
 	}

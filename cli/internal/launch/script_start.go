@@ -119,7 +119,7 @@ const unpackCommand = `rm -rf .incoming && mkdir .incoming && tar -C .incoming -
 	`mkdir -p "${old%/*}" && mv "$f" "$old" || exit; echo "had another ${f#./}, which is now $old"; fi; fi; ` +
 	`mv -f ".incoming/$f" "$f" && cksum "$f" >>.copied || exit; done && sort -u -o .copied .copied && rm -rf .incoming`
 
-// install gives a machine the project and weir.
+// installProject gives a machine the project and weir.
 func (s *Script) install(ctx context.Context, machine string, c projectCopy) error {
 	var said strings.Builder
 	command := fmt.Sprintf("a=%s/%s named=%s; cat >$a.new && [ -s $a.new ] && tar -tf - <$a.new >/dev/null && mv $a.new $a || exit; ",
@@ -204,7 +204,7 @@ func (s *Script) Start(ctx context.Context, p ScriptProject, isResumed bool) err
 			s.Processes[i].Flags = append(s.Processes[i].Flags, "--resume")
 		}
 	}
-	in := s.inspect(ctx, s.Processes)
+	in := s.inspectProcesses(ctx, s.Processes)
 	if err := s.locateRun(ctx, in, p.Config.Name); err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func (s *Script) Start(ctx context.Context, p ScriptProject, isResumed bool) err
 	// Copying takes long, and nodes wait only briefly for each other: so all processes start afterwards.
 	for _, own := range groupByMachine(processes) {
 		if err == nil {
-			err = s.install(ctx, own[0].Machine, project)
+			err = s.installProject(ctx, own[0].Machine, project)
 		}
 	}
 	if err == nil {
@@ -232,8 +232,8 @@ func (s *Script) Start(ctx context.Context, p ScriptProject, isResumed bool) err
 		return err
 	}
 	// A process that fails to start has exited after a second.
-	if err = cmp.Or(s.startProcesses(ctx, processes), sleep(ctx, time.Second)); err == nil {
-		err = s.printStates(s.inspect(ctx, s.Processes))
+	if err = cmp.Or(s.startProcesses(ctx, processes), awaitDelay(ctx, time.Second)); err == nil {
+		err = s.printStates(s.inspectProcesses(ctx, s.Processes))
 	}
 	if err != nil && len(members) == 0 {
 		err = cmp.Or(s.stopProcesses(context.WithoutCancel(ctx), processes, io.Discard), err)
@@ -251,7 +251,7 @@ func (s *Script) Resize(ctx context.Context, p ScriptProject, r Resize) error {
 	if err != nil {
 		return err
 	}
-	in := s.inspect(ctx, s.Processes)
+	in := s.inspectProcesses(ctx, s.Processes)
 	i := slices.IndexFunc(in, isAlive)
 	if i < 0 {
 		i = slices.IndexFunc(in, func(p processState) bool { return p.runDir != "" })
@@ -270,11 +270,11 @@ func (s *Script) Resize(ctx context.Context, p ScriptProject, r Resize) error {
 		fmt.Fprintln(s.Term.Err, keptProjectNote)
 	}
 	s.settings = own.Settings
-	change.install = func(ctx context.Context, machine string) error { return s.install(ctx, machine, own) }
+	change.install = func(ctx context.Context, machine string) error { return s.installProject(ctx, machine, own) }
 	if err := s.changeWorkers(ctx, in, change); err != nil {
 		return err
 	}
-	_ = s.printStates(s.inspect(ctx, change.next)) // the change has succeeded, even if a node's machine is lost
+	_ = s.printStates(s.inspectProcesses(ctx, change.next)) // the change has succeeded, even if a node's machine is lost
 	return nil
 }
 

@@ -25,7 +25,7 @@ import (
 
 // slurm is the Backend that calls Slurm's commands.
 type slurm struct {
-	*Launch
+	SlurmJob
 	term  console.Terminal
 	queue queueCache
 }
@@ -71,9 +71,9 @@ func (s *slurm) listJobs(ctx context.Context) (map[string]string, error) {
 }
 
 // readSlurmStatus asks the nodes of the last job, and returns nil if none answers.
-func (l *Launch) readSlurmStatus(ctx context.Context) *web.Status {
-	cluster, err := config.LoadCluster(l.joinPath(clusterFile))
-	folder, keysErr := keys.Load(l.joinPath(keysFolder, operatorKeys))
+func (j SlurmJob) readSlurmStatus(ctx context.Context) *web.Status {
+	cluster, err := config.LoadCluster(j.joinPath(clusterFile))
+	folder, keysErr := keys.Load(j.joinPath(keysFolder, operatorKeys))
 	if err != nil || keysErr != nil {
 		return nil
 	}
@@ -119,28 +119,28 @@ func (s *slurm) Observe(ctx context.Context) (state State, err error) {
 }
 
 // CheckLastJob returns a *Failure unless all workers of the launch's last Slurm job have finished.
-func (l *Launch) CheckLastJob() error {
-	log, err := os.Open(l.joinPath(jobLogFile))
+func (j SlurmJob) CheckLastJob() error {
+	log, err := os.Open(j.joinPath(jobLogFile))
 	if err == nil {
 		defer log.Close()
-	} else if !l.hasSlurmState() {
-		return console.Usagef("%s has not been submitted: %s", l.Name, l.FormatCommand("start"))
+	} else if !j.hasSlurmState() {
+		return console.Usagef("%s has not been submitted: %s", j.Name, j.FormatCommand("start"))
 	}
-	if why, err := os.ReadFile(l.joinPath(signalsFolder, failureSignal)); err == nil {
+	if why, err := os.ReadFile(j.joinPath(signalsFolder, failureSignal)); err == nil {
 		return &Failure{string(why)}
 	}
 	switch {
-	case !l.hasSlurmState():
+	case !j.hasSlurmState():
 		return &Failure{"the job has ended before its run began:\n    " + readLogEnd(log)}
-	case !l.readSignals().areAllDone(l.Plan):
+	case !j.readSignals().areAllDone(j.Plan):
 		return &Failure{fmt.Sprintf("the job has ended before its run, or is paused: see %s, and continue with %s",
-			l.joinPath(jobLogFile), l.FormatCommand("start"))}
+			j.joinPath(jobLogFile), j.FormatCommand("start"))}
 	}
 	return nil
 }
 
-func (l *Launch) hasSlurmState() bool {
-	_, err := os.Stat(l.joinPath(stateFolder))
+func (j SlurmJob) hasSlurmState() bool {
+	_, err := os.Stat(j.joinPath(stateFolder))
 	return err == nil
 }
 
@@ -320,7 +320,7 @@ func (s *slurm) Scale(ctx context.Context, r Resize) error {
 	}
 	restoreScript := func() error { return os.WriteFile(s.joinPath(jobFile), script, 0o777) }
 	ids, next := listSortedKeys(old), ""
-	if err = resized.resizeJobScript(script); err == nil && len(ids) > 0 {
+	if err = (SlurmJob{resized}).resizeJobScript(script); err == nil && len(ids) > 0 {
 		next, err = s.submitSuccessor(ctx, ids[0])
 	}
 	if err != nil {

@@ -80,9 +80,9 @@ func arePortsFree(first int) bool {
 const probeFormat = "weir-node %d %s %d\n"
 
 // ProbeMachine prints the address of each node that the task will run.
-func (l *Launch) ProbeMachine(ctx context.Context, out io.Writer, t SlurmTask) error {
+func (j SlurmJob) ProbeMachine(ctx context.Context, out io.Writer, t SlurmTask) error {
 	host, err := os.Hostname()
-	for i := range l.Plan.Nodes {
+	for i := range j.Plan.Nodes {
 		if err == nil && t.hostsNode(i) {
 			// The machines reach each other at Slurm's address. A host name need not resolve.
 			host = cmp.Or(readFields(ctx, "node", os.Getenv("SLURMD_NODENAME"))["NodeAddr"], host)
@@ -96,30 +96,30 @@ func (l *Launch) ProbeMachine(ctx context.Context, out io.Writer, t SlurmTask) e
 }
 
 // PlaceNodes records the job, and writes the cluster file and the keys for the addresses that ProbeMachine has printed.
-func (l *Launch) PlaceNodes(ctx context.Context, probes io.Reader) error {
-	if err := l.recordJob(ctx); errors.As(err, new(*Failure)) {
-		return errors.Join(err, l.sendSignal(failureSignal, err.Error()))
+func (j SlurmJob) PlaceNodes(ctx context.Context, probes io.Reader) error {
+	if err := j.recordJob(ctx); errors.As(err, new(*Failure)) {
+		return errors.Join(err, j.sendSignal(failureSignal, err.Error()))
 	} else if err != nil {
 		return err
 	}
-	if err := errors.Join(os.RemoveAll(l.joinPath(signalsFolder)), os.MkdirAll(l.joinPath(signalsFolder), 0o700)); err != nil {
+	if err := errors.Join(os.RemoveAll(j.joinPath(signalsFolder)), os.MkdirAll(j.joinPath(signalsFolder), 0o700)); err != nil {
 		return err
 	}
-	nodes := make([]config.Node, len(l.Plan.Nodes))
+	nodes := make([]config.Node, len(j.Plan.Nodes))
 	for lines := bufio.NewScanner(probes); lines.Scan(); { // a prolog may print other lines
 		var i, port int
 		var host string
 		if _, err := fmt.Sscanf(lines.Text()+"\n", probeFormat, &i, &host, &port); err == nil && i >= 0 && i < len(nodes) {
-			nodes[i] = config.Node{ID: l.Plan.Nodes[i], Host: host, Raft: port, NATS: port + 1, Routes: port + 2, HTTP: port + 3}
+			nodes[i] = config.Node{ID: j.Plan.Nodes[i], Host: host, Raft: port, NATS: port + 1, Routes: port + 2, HTTP: port + 3}
 		}
 	}
 	for i, n := range nodes {
 		if n.ID == "" {
-			return fmt.Errorf("no machine has reported an address for %s: every machine must see %s, and weir", l.Plan.Nodes[i], l.Dir)
+			return fmt.Errorf("no machine has reported an address for %s: every machine must see %s, and weir", j.Plan.Nodes[i], j.Dir)
 		}
 	}
-	if err := os.MkdirAll(l.joinPath(stateFolder), 0o700); err != nil {
+	if err := os.MkdirAll(j.joinPath(stateFolder), 0o700); err != nil {
 		return err
 	}
-	return writeCluster(l.joinPath(clusterFile), l.joinPath(keysFolder), nodes, l.Plan.Workers)
+	return writeCluster(j.joinPath(clusterFile), j.joinPath(keysFolder), nodes, j.Plan.Workers)
 }

@@ -108,31 +108,31 @@ func listJobOptions(fields map[string]string) (options []string) {
 }
 
 // recordJob notes the job of this process. The error is a *Failure if the job must not run.
-func (l *Launch) recordJob(ctx context.Context) error {
-	s, err := l.readSubmission()
+func (j SlurmJob) recordJob(ctx context.Context) error {
+	s, err := j.readSubmission()
 	if err != nil {
 		return err
 	}
 	r, id := &s.Slurm, os.Getenv("SLURM_JOB_ID")
 	if r.ID != id && readFields(ctx, "job", r.ID)["JobState"] == "RUNNING" {
-		return fmt.Errorf("job %s runs %s already", r.ID, l.Name)
+		return fmt.Errorf("job %s runs %s already", r.ID, j.Name)
 	}
-	text, _ := os.ReadFile(l.joinPath(signalsFolder, progressSignal)) // it is missing if no node had started
+	text, _ := os.ReadFile(j.joinPath(signalsFolder, progressSignal)) // it is missing if no node had started
 	progress, _ := strconv.ParseUint(string(text), 10, 64)
-	r.countRestart(id, progress, slices.Contains(l.readSignals(), haltSignal))
+	r.countRestart(id, progress, slices.Contains(j.readSignals(), haltSignal))
 	r.Options = listJobOptions(readFields(ctx, "job", id))
-	r.takeEnvironment(l.Environment)
-	if err := l.saveSubmission(s); err != nil {
+	r.takeEnvironment(j.Environment)
+	if err := j.saveSubmission(s); err != nil {
 		return err
 	}
 	if r.IdleJobs >= maxIdleJobs {
 		return &Failure{fmt.Sprintf("job %s has returned to the queue %d times without an update: see weir logs %s; "+
-			"if a round needs longer, continue with sbatch --time=LIMIT %s", id, r.IdleJobs, l.quotePath(), l.quotePath(jobFile))}
+			"if a round needs longer, continue with sbatch --time=LIMIT %s", id, r.IdleJobs, j.quotePath(), j.quotePath(jobFile))}
 	}
-	if _, err := l.formatSecrets(); err != nil {
+	if _, err := j.formatSecrets(); err != nil {
 		return &Failure{err.Error()}
 	}
-	return l.reopenResults()
+	return j.reopenResults()
 }
 
 // countRestart notes that a job starts. A requeue by Slurm, as for preemption, is not the job's fault.
@@ -147,19 +147,19 @@ func (r *jobRecord) countRestart(id string, progress uint64, wasHalted bool) {
 
 // RequeueBrokenJob requeues the job of this process if its tasks were killed, and reports whether it has.
 // Slurm does that for a machine that stays away, but not always for one that reboots at once.
-func (l *Launch) RequeueBrokenJob(ctx context.Context) bool {
-	if s := l.readSignals(); s.isHalted() || s.haveAllEnded(l.Plan) {
+func (j SlurmJob) RequeueBrokenJob(ctx context.Context) bool {
+	if s := j.readSignals(); s.isHalted() || s.haveAllEnded(j.Plan) {
 		return false
 	}
 	id := os.Getenv("SLURM_JOB_ID")
 	job := readFields(ctx, "job", id) // a cancelled job must stay so
-	return job["JobState"] == "RUNNING" && job["Requeue"] == "1" && l.sendSignal(haltSignal, "") == nil &&
+	return job["JobState"] == "RUNNING" && job["Requeue"] == "1" && j.sendSignal(haltSignal, "") == nil &&
 		runProgram(ctx, nil, nil, "scontrol", "requeue", id) == nil
 }
 
 // recordProgress notes the run's versions and updates for the next job. Without that, this job counts as idle.
-func (l *Launch) recordProgress(ctx context.Context) {
-	if s := l.readSlurmStatus(ctx); s != nil {
-		_ = atomicfile.WriteBytes(l.joinPath(signalsFolder, progressSignal), fmt.Append(nil, s.Version+uint64(s.Updates.Admitted)))
+func (j SlurmJob) recordProgress(ctx context.Context) {
+	if s := j.readSlurmStatus(ctx); s != nil {
+		_ = atomicfile.WriteBytes(j.joinPath(signalsFolder, progressSignal), fmt.Append(nil, s.Version+uint64(s.Updates.Admitted)))
 	}
 }

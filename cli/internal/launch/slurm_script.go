@@ -23,6 +23,9 @@ const (
 	binaryFile    = "weir" // a link to the weir that made the launch
 )
 
+// SlurmJob is a launch as its job sees it: the script, the tasks, and the files through which they signal each other.
+type SlurmJob struct{ *Launch }
+
 // jobScript has one task for each worker. The nodes run beside the first tasks.
 const jobScript = `#!/bin/bash
 # Runs %[1]s, and puts its results into a run folder. Submitted again, or requeued, it continues the run.
@@ -51,16 +54,16 @@ done
 exec "$weir" launch step end "$dir"
 `
 
-func (l *Launch) nameJob() string { return "weir-" + l.Name + "-" + l.ID }
+func (j SlurmJob) nameJob() string { return "weir-" + j.Name + "-" + j.ID }
 
 // writeSlurmFiles unpacks the project, and writes the job.
-func (l *Launch) writeSlurmFiles(project Project) error {
+func (j SlurmJob) writeSlurmFiles(project Project) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	dir := l.joinPath(projectFolder)
-	err = errors.Join(os.Symlink(self, l.joinPath(binaryFile)), os.MkdirAll(filepath.Join(dir, bundle.FilesFolder), 0o700))
+	dir := j.joinPath(projectFolder)
+	err = errors.Join(os.Symlink(self, j.joinPath(binaryFile)), os.MkdirAll(filepath.Join(dir, bundle.FilesFolder), 0o700))
 	if err != nil {
 		return err
 	}
@@ -68,11 +71,11 @@ func (l *Launch) writeSlurmFiles(project Project) error {
 	if err = errors.Join(err, writeIndex(dir)); err != nil {
 		return err
 	}
-	return l.writeJobScript()
+	return j.writeJobScript()
 }
 
-func (l *Launch) writeJobScript() error {
-	dir, err := filepath.Abs(l.Dir)
+func (j SlurmJob) writeJobScript() error {
+	dir, err := filepath.Abs(j.Dir)
 	if err != nil {
 		return err
 	}
@@ -81,23 +84,23 @@ func (l *Launch) writeJobScript() error {
 	}
 	log := strings.ReplaceAll(filepath.Join(dir, jobLogFile), "%", "%%")
 	options := []string{
-		`--output="` + log + `"`, fmt.Sprint("--ntasks=", len(l.Plan.Workers)),
-		fmt.Sprint("--cpus-per-task=", l.Needs.CPUs),
+		`--output="` + log + `"`, fmt.Sprint("--ntasks=", len(j.Plan.Workers)),
+		fmt.Sprint("--cpus-per-task=", j.Needs.CPUs),
 	}
-	if l.Needs.GPUs > 0 {
-		options = append(options, fmt.Sprint("--gpus-per-task=", l.Needs.GPUs))
+	if j.Needs.GPUs > 0 {
+		options = append(options, fmt.Sprint("--gpus-per-task=", j.Needs.GPUs))
 	}
-	if memory := l.Needs.WorkerMemory; memory > 0 && !slices.ContainsFunc(l.SbatchOptions, memoryOptionPattern.MatchString) {
+	if memory := j.Needs.WorkerMemory; memory > 0 && !slices.ContainsFunc(j.SbatchOptions, memoryOptionPattern.MatchString) {
 		// In the worst case all nodes run in one task.
-		options = append(options, fmt.Sprintf("--mem-per-cpu=%dM", (memory+int64(l.Nodes)*l.Needs.NodeMemory)/int64(l.Needs.CPUs)+1))
+		options = append(options, fmt.Sprintf("--mem-per-cpu=%dM", (memory+int64(j.Nodes)*j.Needs.NodeMemory)/int64(j.Needs.CPUs)+1))
 	}
 	var lines strings.Builder
-	for _, option := range append(options, l.SbatchOptions...) {
+	for _, option := range append(options, j.SbatchOptions...) {
 		fmt.Fprintf(&lines, "#SBATCH %s\n", option)
 	}
-	script := fmt.Sprintf(jobScript, l.Name, l.nameJob(), lines.String()+l.formatSetup(), display.ShellQuote(dir), len(l.Plan.Workers),
+	script := fmt.Sprintf(jobScript, j.Name, j.nameJob(), lines.String()+j.formatSetup(), display.ShellQuote(dir), len(j.Plan.Workers),
 		signalsFolder+"/"+haltSignal)
-	return os.WriteFile(l.joinPath(jobFile), []byte(script), 0o777)
+	return os.WriteFile(j.joinPath(jobFile), []byte(script), 0o777)
 }
 
 var (
@@ -106,7 +109,7 @@ var (
 )
 
 // resizeJobScript changes only the number of tasks, so that the user's edits of the script last.
-func (l *Launch) resizeJobScript(script []byte) error {
-	return os.WriteFile(l.joinPath(jobFile), taskCountPattern.ReplaceAll(script, fmt.Append(nil, "$1 --ntasks=", len(l.Plan.Workers))),
+func (j SlurmJob) resizeJobScript(script []byte) error {
+	return os.WriteFile(j.joinPath(jobFile), taskCountPattern.ReplaceAll(script, fmt.Append(nil, "$1 --ntasks=", len(j.Plan.Workers))),
 		0o777)
 }

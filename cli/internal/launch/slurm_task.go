@@ -43,19 +43,19 @@ const (
 // signals are the names of the files in signalsFolder.
 type signals []string
 
-func (l *Launch) readSignals() (s signals) {
-	entries, _ := os.ReadDir(l.joinPath(signalsFolder)) // the next poll tries again
+func (j SlurmJob) readSignals() (s signals) {
+	entries, _ := os.ReadDir(j.joinPath(signalsFolder)) // the next poll tries again
 	for _, e := range entries {
 		s = append(s, e.Name())
 	}
 	return s
 }
 
-func (l *Launch) sendSignal(name, text string) error {
-	if err := os.MkdirAll(l.joinPath(signalsFolder), 0o700); err != nil {
+func (j SlurmJob) sendSignal(name, text string) error {
+	if err := os.MkdirAll(j.joinPath(signalsFolder), 0o700); err != nil {
 		return err
 	}
-	return os.WriteFile(l.joinPath(signalsFolder, name), []byte(text), 0o600)
+	return os.WriteFile(j.joinPath(signalsFolder, name), []byte(text), 0o600)
 }
 
 func (s signals) isHalted() bool {
@@ -74,13 +74,13 @@ func (s signals) haveAllEnded(p Plan) bool {
 
 // RunTask runs a task's worker and nodes until the run ends, or the job is halted. The failure of a
 // process goes to the other tasks: as an error it would make srun kill them at once.
-func (l *Launch) RunTask(ctx context.Context, t SlurmTask) error {
-	if t.Rank >= len(l.Plan.Workers) {
-		return fmt.Errorf("task %d has no worker: submit %s again", t.Rank, l.joinPath(jobFile))
+func (j SlurmJob) RunTask(ctx context.Context, t SlurmTask) error {
+	if t.Rank >= len(j.Plan.Workers) {
+		return fmt.Errorf("task %d has no worker: submit %s again", t.Rank, j.joinPath(jobFile))
 	}
 	var processes sync.WaitGroup
-	errs := make([]error, len(l.Plan.Nodes)+1)
-	for i, id := range l.Plan.Nodes {
+	errs := make([]error, len(j.Plan.Nodes)+1)
+	for i, id := range j.Plan.Nodes {
 		if !t.hostsNode(i) {
 			continue
 		}
@@ -88,38 +88,38 @@ func (l *Launch) RunTask(ctx context.Context, t SlurmTask) error {
 		mustStop := func() bool {
 			if time.Since(lastRecord) > progressInterval {
 				lastRecord = time.Now()
-				l.recordProgress(ctx)
+				j.recordProgress(ctx)
 			}
-			s := l.readSignals()
-			if !s.haveAllEnded(l.Plan) {
+			s := j.readSignals()
+			if !s.haveAllEnded(j.Plan) {
 				return false
 			}
 			stage := Failed
-			if s.areAllDone(l.Plan) {
+			if s.areAllDone(j.Plan) {
 				stage = Finished
 			}
-			l.recordProgress(ctx)
-			AwaitRecord(ctx, l.joinPath(stateFolder, id), recordTimeouts[stage])
+			j.recordProgress(ctx)
+			AwaitRecord(ctx, j.joinPath(stateFolder, id), recordTimeouts[stage])
 			return true
 		}
-		processes.Go(func() { _, errs[i+1] = l.superviseProcess(ctx, id, mustStop, "coordinator", "--stay", "--job") })
+		processes.Go(func() { _, errs[i+1] = j.superviseProcess(ctx, id, mustStop, "coordinator", "--stay", "--job") })
 	}
-	id, devices := l.Plan.Workers[t.Rank].ID, strings.FieldsFunc(os.Getenv("CUDA_VISIBLE_DEVICES"), func(r rune) bool { return r == ',' })
-	args := append([]string{"worker", "--job", "--drain=" + slurmDrainTimeout.String()}, l.Needs.buildWorkerFlags(devices)...)
+	id, devices := j.Plan.Workers[t.Rank].ID, strings.FieldsFunc(os.Getenv("CUDA_VISIBLE_DEVICES"), func(r rune) bool { return r == ',' })
+	args := append([]string{"worker", "--job", "--drain=" + slurmDrainTimeout.String()}, j.Needs.buildWorkerFlags(devices)...)
 	reachCtx, cancel := context.WithCancel(ctx)
 	processes.Go(func() {
-		if err := AwaitNodes(reachCtx, l.joinPath(clusterFile), slurmReachTimeout); err != nil && reachCtx.Err() == nil {
-			errs[0] = l.sendSignal(failureSignal, fmt.Sprintf("%s on %s %v: open these ports between the machines",
+		if err := AwaitNodes(reachCtx, j.joinPath(clusterFile), slurmReachTimeout); err != nil && reachCtx.Err() == nil {
+			errs[0] = j.sendSignal(failureSignal, fmt.Sprintf("%s on %s %v: open these ports between the machines",
 				id, os.Getenv("SLURMD_NODENAME"), err))
 		}
 	})
-	hasFinished, err := l.superviseProcess(ctx, id, func() bool { return l.readSignals().isHalted() }, args...)
+	hasFinished, err := j.superviseProcess(ctx, id, func() bool { return j.readSignals().isHalted() }, args...)
 	cancel()
 	suffix := stoppedSuffix
 	if hasFinished {
 		suffix = doneSuffix
 	}
-	if err := errors.Join(err, l.sendSignal(id+suffix, "")); err != nil {
+	if err := errors.Join(err, j.sendSignal(id+suffix, "")); err != nil {
 		return err
 	}
 	processes.Wait()
@@ -128,18 +128,18 @@ func (l *Launch) RunTask(ctx context.Context, t SlurmTask) error {
 
 // superviseProcess runs a process, and restarts it after a crash. It reports whether the process has
 // ended with status 0.
-func (l *Launch) superviseProcess(ctx context.Context, id string, mustStop func() bool, args ...string) (bool, error) {
-	state := l.joinPath(stateFolder, id)
+func (j SlurmJob) superviseProcess(ctx context.Context, id string, mustStop func() bool, args ...string) (bool, error) {
+	state := j.joinPath(stateFolder, id)
 	log, err := os.OpenFile(state+".log", os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
 	if err != nil {
 		return false, err
 	}
 	defer log.Close()
-	args = append(args, "--id="+id, "--config="+l.joinPath(projectFolder, record.ConfigFile), "--cluster="+l.joinPath(clusterFile),
-		"--keys="+l.joinPath(keysFolder, id), "--dir="+state, "--data="+l.Data)
+	args = append(args, "--id="+id, "--config="+j.joinPath(projectFolder, record.ConfigFile), "--cluster="+j.joinPath(clusterFile),
+		"--keys="+j.joinPath(keysFolder, id), "--dir="+state, "--data="+j.Data)
 	policy := supervise.RestartPolicy{FailureWindow: stableRunTime}
 	for {
-		c := exec.Command(l.joinPath(binaryFile), args...)
+		c := exec.Command(j.joinPath(binaryFile), args...)
 		c.Stdout, c.Stderr, c.Env = log, log, slices.DeleteFunc(os.Environ(), isRankVariable)
 		monitor, err := supervise.NewMonitor(c, nil)
 		if err != nil {
@@ -150,7 +150,7 @@ func (l *Launch) superviseProcess(ctx context.Context, id string, mustStop func(
 			return false, err
 		}
 		wasStopped := awaitExit(ctx, c, mustStop)
-		exit := monitor.Exit(c.ProcessState, l.joinPath(stateFolder))
+		exit := monitor.Exit(c.ProcessState, j.joinPath(stateFolder))
 		if wasStopped || exit.Code == 0 && args[0] == "worker" {
 			return exit.Code == 0, nil
 		}
@@ -159,9 +159,9 @@ func (l *Launch) superviseProcess(ctx context.Context, id string, mustStop func(
 		}
 		delay, err := policy.Next(exit)
 		if err != nil {
-			return false, l.sendSignal(failureSignal, fmt.Sprintf("%s has failed (%s):\n    %s", id, exit.Status, readLogEnd(log)))
+			return false, j.sendSignal(failureSignal, fmt.Sprintf("%s has failed (%s):\n    %s", id, exit.Status, readLogEnd(log)))
 		}
-		if sleep(ctx, delay) != nil {
+		if awaitDelay(ctx, delay) != nil {
 			return false, nil
 		}
 	}

@@ -18,7 +18,7 @@ func TestJobRestartsAProcessAfterAPanicButNotAfterARefusal(t *testing.T) {
 		{"refusal", `{"kind":"connected"}\n{"kind":"permanent_exit"}`, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			l := &Launch{Dir: t.TempDir()}
+			l := SlurmJob{&Launch{Dir: t.TempDir()}}
 			if err := os.Mkdir(l.joinPath(stateFolder), 0o700); err != nil {
 				t.Fatal(err)
 			}

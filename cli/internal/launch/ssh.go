@@ -72,12 +72,12 @@ func (s *sshBackend) inspectLaunch(ctx context.Context) (*Hosts, inspection, err
 	if !s.hasSubmission() {
 		return h, nil, console.Usagef("%s has not been started: %s", s.Name, s.FormatCommand("start"))
 	}
-	return h, h.inspect(ctx, h.Processes), ctx.Err()
+	return h, h.inspectProcesses(ctx, h.Processes), ctx.Err()
 }
 
-// install gives a machine weir and the project, once. If the machine has this build of weir, as from the
+// installProject gives a machine weir and the project, once. If the machine has this build of weir, as from the
 // same wheel, it uses that, and so may have another system than this one.
-func (s *sshBackend) install(ctx context.Context, machine string) error {
+func (s *sshBackend) installProject(ctx context.Context, machine string) error {
 	h := s.newHosts(s.term)
 	var out strings.Builder
 	err := h.runAfterSetup(ctx, machine, &out, "umask 077; mkdir -p "+h.Dir+"; "+h.inDir(fmt.Sprintf(
@@ -109,7 +109,7 @@ func (s *sshBackend) Start(ctx context.Context) error {
 		return err
 	}
 	h, isNew := s.newHosts(s.term), !s.hasSubmission()
-	in := h.inspect(ctx, h.Processes)
+	in := h.inspectProcesses(ctx, h.Processes)
 	processes := in.selectProcesses(isAnswering)
 	if in.findOutcome() != "" {
 		return s.refuseFinished()
@@ -117,7 +117,7 @@ func (s *sshBackend) Start(ctx context.Context) error {
 	if err := in.findInPhases(phaseUnreachable); err != nil && (isNew || len(selectRole(processes, nodeRole)) <= s.Nodes/2) {
 		return err
 	}
-	(&notePrinter{out: s.term.Err}).print(in.listInPhases(phaseUnreachable)...)
+	(&notePrinter{out: s.term.Err}).printNew(in.listInPhases(phaseUnreachable)...)
 	if err := h.checkEnvironment(ctx, processes); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (s *sshBackend) Start(ctx context.Context) error {
 	}
 	return undoChange(ctx, err, func(ctx context.Context) error {
 		started := in.selectProcesses(func(p processState) bool { return isAnswering(p) && !isAlive(p) })
-		if err := h.stopProcesses(ctx, started, io.Discard); err != nil || !isNew || h.inspect(ctx, processes).hasVersion() {
+		if err := h.stopProcesses(ctx, started, io.Discard); err != nil || !isNew || h.inspectProcesses(ctx, processes).hasVersion() {
 			return err
 		}
 		if err := s.Delete(ctx, false); err != nil {
@@ -142,7 +142,7 @@ func (s *sshBackend) installAndStart(ctx context.Context, h *Hosts, processes []
 		return err
 	}
 	for _, own := range groupByMachine(processes) {
-		if err := s.install(ctx, own[0].Machine); err != nil {
+		if err := s.installProject(ctx, own[0].Machine); err != nil {
 			return err
 		}
 	}
@@ -161,7 +161,7 @@ func (s *sshBackend) Pause(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	(&notePrinter{out: s.term.Err}).print(in.listInPhases(phaseUnreachable)...)
+	(&notePrinter{out: s.term.Err}).printNew(in.listInPhases(phaseUnreachable)...)
 	if len(in.selectProcesses(isAnswering)) == 0 {
 		return errors.New("no machine answers, so nothing is paused")
 	}
@@ -179,7 +179,7 @@ func (s *sshBackend) Observe(ctx context.Context) (State, error) {
 	hasEnded, isIdle := in.findOutcome() != "", len(in.selectProcesses(isAlive)) == 0
 	isEnding := in.findInPhases(phaseSaving, phaseFinished) != nil
 	isStuck := !hasEnded && !isEnding && (in.countAlive(workerRole) == 0 || in.countAlive(nodeRole) <= s.Nodes/2)
-	lingerTime, stuckTime := s.lingering.measure(hasEnded && in.findInPhases(phaseSaving) == nil), s.stuck.measure(isStuck || isIdle)
+	lingerTime, stuckTime := s.lingering.measureDuration(hasEnded && in.findInPhases(phaseSaving) == nil), s.stuck.measureDuration(isStuck || isIdle)
 	switch failure := in.findInPhases(phaseFailed); {
 	case hasEnded && (isIdle || lingerTime > lingerTimeout):
 		if state.Stage = Finished; failure != nil && !in.hasRunFailed() { // the record says why a run has failed
@@ -203,7 +203,7 @@ func (s *sshBackend) Observe(ctx context.Context) (State, error) {
 				s.FormatCommand("start"), s.FormatCommand("scale")))
 		}
 		for _, p := range in {
-			if phase, _ := in.describe(p); phase == phaseKilled || phase == phaseStopped {
+			if phase, _ := in.describeProcess(p); phase == phaseKilled || phase == phaseStopped {
 				state.Notes = append(state.Notes, fmt.Sprintf("%s on %s does not run: %s starts it", p.ID, p.Machine,
 					s.FormatCommand("start")))
 			}
@@ -283,7 +283,7 @@ func (s *sshBackend) Scale(ctx context.Context, r Resize) error {
 			if h.runRemotely(ctx, machine, nil, nil, "[ ! -e "+h.Dir+" ]") == nil { // machines may share their home folder
 				installed = append(installed, machine)
 			}
-			return s.install(ctx, machine)
+			return s.installProject(ctx, machine)
 		},
 		save: func() error { return save(resized) },
 		restore: func() error {
@@ -347,7 +347,7 @@ func (s *sshBackend) Delete(ctx context.Context, isForced bool) error {
 		return nil
 	}
 	h := s.newHosts(s.term)
-	in := h.inspect(ctx, s.listHostProcesses())
+	in := h.inspectProcesses(ctx, s.listHostProcesses())
 	if err := cmp.Or(ctx.Err(), in.findInPhases(phaseUnreachable)); err != nil && (!isForced || ctx.Err() != nil) {
 		return fmt.Errorf("%w\nnothing is deleted: --force skips that machine", err)
 	}

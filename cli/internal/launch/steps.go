@@ -60,7 +60,7 @@ func hasFinishedRecord(dir string) bool {
 // AwaitRecord gives the node of a folder some time to write its record: the workers end first.
 func AwaitRecord(ctx context.Context, dir string, timeout time.Duration) {
 	for deadline := time.Now().Add(timeout); !hasFinishedRecord(dir) && time.Now().Before(deadline); {
-		if sleep(ctx, signalPollInterval) != nil {
+		if awaitDelay(ctx, signalPollInterval) != nil {
 			return
 		}
 	}

@@ -21,7 +21,7 @@ type notePrinter struct {
 	last []string
 }
 
-func (p *notePrinter) print(notes ...string) {
+func (p *notePrinter) printNew(notes ...string) {
 	var keys []string
 	for _, note := range notes {
 		key := durationPattern.ReplaceAllString(note, "")
@@ -77,7 +77,7 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 			time.Since(lastLine) > 2*maxWaitInterval {
 			s.Notes = []string{"no node answers: see weir logs " + display.ShellQuote(l.Dir)}
 		}
-		switch notes.print(s.Notes...); {
+		switch notes.printNew(s.Notes...); {
 		case s.Stage == Failed:
 			return &Failure{maskLines(s.Why)}
 		case s.Stage == Finished:
@@ -86,7 +86,7 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 			lastLine = time.Now()
 			fmt.Fprintf(term.Err, "%s: %s\n", l.Name, display.ReplaceUnprintable(formatProgress(*s.Status)))
 		}
-		if err := sleep(ctx, chooseWaitInterval(began)); err != nil {
+		if err := awaitDelay(ctx, chooseWaitInterval(began)); err != nil {
 			return err
 		}
 	}
@@ -94,7 +94,7 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 
 // observeSettled does not take the stopped workers of a resize for a failure.
 func (l *Launch) observeSettled(ctx context.Context, term console.Terminal, b Backend) (s State, err error) {
-	if err := l.reload(); err != nil {
+	if err := l.reloadFolder(); err != nil {
 		return s, err
 	}
 	if s, err = b.Observe(ctx); err == nil && s.Stage == Failed {
