@@ -3,6 +3,7 @@ package ledger
 import (
 	"weir/aggregate"
 	"weir/internal/wire"
+	"weir/internal/semantics"
 )
 
 // With aggregate.separation b, a client whose update is in version v rests until version v+b-1
@@ -47,6 +48,23 @@ func (l *Ledger) rotateRestingClients() {
 		}
 		s.resting = s.resting[1:]
 	}
+}
+
+// canSpareClient reports whether the next versions can still be filled if a full window takes one more update.
+func (l *Ledger) canSpareClient() bool {
+	if !l.config.separates() || !semantics.Has(l.config.Rules, semantics.GraceKeepsSeparation) {
+		return true
+	}
+	// Any b versions in a row need distinct clients: those before this window, this one, and the later ones.
+	b := l.config.Aggregate.Separation
+	earlier := min(l.version, uint64(b-2))
+	needed := len(l.windowUpdates) + 1 + (b-1-int(earlier))*l.bufferSize()
+	for _, id := range l.separation.resting {
+		if l.separation.lastVersions[id] > l.version-earlier {
+			needed++
+		}
+	}
+	return needed <= len(l.clients)
 }
 
 // ClientsNeededForSeparation returns how many absent clients must return before the next version

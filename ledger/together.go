@@ -36,7 +36,7 @@ func (c *Config) groupsArrivals() bool {
 // extendFullWindow reports whether a full window stays open at time now. It starts the grace period
 // if another update is expected within it.
 func (l *Ledger) extendFullWindow(now int64) bool {
-	if l.activeClientCount == 0 || !l.config.groupsArrivals() {
+	if l.activeClientCount == 0 || !l.config.groupsArrivals() || !l.canSpareClient() {
 		return false
 	}
 	if l.graceDeadline != aggregate.Never {

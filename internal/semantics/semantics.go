@@ -167,6 +167,10 @@ const (
 	LoggedStandings Behaviour = Release060
 	// ResumedFailures lets a cluster resume after an error of its trainer or rule.
 	ResumedFailures Behaviour = Release060
+	// GraceKeepsSeparation ends a grace period before too few clients are left for the next versions.
+	GraceKeepsSeparation Behaviour = Release060
+	// ShortHeartbeats lets a heartbeat omit unchanged clients. A leader of an earlier release would take them for gone.
+	ShortHeartbeats Behaviour = Release060
 	// IdleClientsExpire takes an idle client out of a simulation when its lease expires in an outage.
 	IdleClientsExpire Behaviour = Release060
 )
