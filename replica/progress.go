@@ -8,6 +8,7 @@ import (
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
+	"weir/vec"
 )
 
 // Progress says what becomes of a run. The zero value means that it advances, or is over.
@@ -39,20 +40,30 @@ func (f *Facts) isConnected(client uint32) bool { return f.IsConnected != nil &&
 // DecideProgress decides whether a run advances, waits or ends. It takes constant time while rounds
 // are in progress and no worker is missing.
 func (r *Run[T]) DecideProgress(f Facts) Progress {
-	l := r.Ledger
+	return (&progressDecision[T]{r, f}).decideProgress()
+}
+
+// progressDecision is one decision on a run. It only reads the run.
+type progressDecision[T vec.Float] struct {
+	run   *Run[T]
+	facts Facts
+}
+
+func (d *progressDecision[T]) decideProgress() Progress {
+	l := d.run.Ledger
 	switch {
 	case l.Stopped() != "":
-		return r.decideEnding(&f)
-	case f.Failure != "":
-		return newStop(f.Failure)
+		return d.decideEnding()
+	case d.facts.Failure != "":
+		return newStop(d.facts.Failure)
 	case !l.Started():
-		return Progress{Wait: r.findStartWait(&f)}
+		return Progress{Wait: d.findStartWait()}
 	}
-	if w := cmp.Or(r.findRestartWait(&f), r.findWorkerWait(&f)); w != nil || l.Sealed() {
+	if w := cmp.Or(d.findRestartWait(), d.findWorkerWait()); w != nil || l.Sealed() {
 		return Progress{Wait: w}
 	}
 	if !l.HasOpenRounds() {
-		return r.decideWithoutRounds(&f)
+		return d.decideWithoutRounds()
 	}
 	if heard, needed := l.WarmUp(); heard < needed && l.Version() > 0 {
 		return Progress{Wait: &Wait{Code: WaitForWarmUp, Needed: needed - heard}}
@@ -72,23 +83,23 @@ func (r *Run[T]) lacksFinalEvaluation(isEvaluated bool) bool {
 	return r.Ledger.Stopped() != "" && r.Problem != nil && !isEvaluated
 }
 
-func (r *Run[T]) decideEnding(f *Facts) Progress {
-	if r.lacksFinalEvaluation(f.IsEvaluated) {
-		if w := r.findRestartWait(f); w != nil || f.HasEvaluator {
+func (d *progressDecision[T]) decideEnding() Progress {
+	if d.run.lacksFinalEvaluation(d.facts.IsEvaluated) {
+		if w := d.findRestartWait(); w != nil || d.facts.HasEvaluator {
 			return Progress{Wait: cmp.Or(w, &Wait{Code: WaitForEvaluation})}
 		}
 	}
-	if f.HasFinalDownloads {
+	if d.facts.HasFinalDownloads {
 		return Progress{Wait: &Wait{Code: WaitForDownloads}}
 	}
 	return Progress{CanFinish: true}
 }
 
-func (r *Run[T]) findStartWait(f *Facts) *Wait {
-	k := &r.config.Clients
+func (d *progressDecision[T]) findStartWait() *Wait {
+	k := &d.run.config.Clients
 	var missing []uint32
 	for id := range uint32(k.Count) {
-		if !f.isConnected(id) && !r.Ledger.Standing(id).Present {
+		if !d.facts.isConnected(id) && !d.run.Ledger.Standing(id).Present {
 			missing = append(missing, id)
 		}
 	}
@@ -99,50 +110,51 @@ func (r *Run[T]) findStartWait(f *Facts) *Wait {
 }
 
 // findRestartWait waits for the clients that were there when the run was interrupted.
-func (r *Run[T]) findRestartWait(f *Facts) *Wait {
-	if !f.IsRestarting {
+func (d *progressDecision[T]) findRestartWait() *Wait {
+	if !d.facts.IsRestarting {
 		return nil
 	}
 	lastVersionTime := 0.0
-	if row := r.Journal.Newest(); row != nil {
+	if row := d.run.Journal.Newest(); row != nil {
 		lastVersionTime = row.Time
 	}
 	var awaited []uint32
-	for id := range uint32(r.Ledger.Clients()) {
-		standing := r.FindStanding(id)
-		at, wasStopped := r.Journal.Standings.StoppedAt[id]
+	for id := range uint32(d.run.Ledger.Clients()) {
+		standing := d.run.FindStanding(id)
+		at, wasStopped := d.run.Journal.Standings.StoppedAt[id]
 		wasStopped = wasStopped && lastVersionTime < toSeconds(at+protocol.RestartTimeout)
-		if standing == Present || standing == Absent && wasStopped || standing == Finished && r.config.Evaluate.By == "clients" {
+		if standing == Present || standing == Absent && wasStopped || standing == Finished && d.run.config.Evaluate.By == "clients" {
 			awaited = append(awaited, id)
 		}
 	}
-	return r.newWait(WaitForRestart, awaited, f)
+	return d.newWait(WaitForRestart, awaited)
 }
 
 // findWorkerWait returns the wait for a particular worker.
-func (r *Run[T]) findWorkerWait(f *Facts) *Wait {
-	awaitsEvaluation := len(f.Held) > 0 && r.config.Evaluate.By == "clients" && len(r.config.Clients.Durations) > 0 && r.Journal.Awaits()
-	if awaitsEvaluation || slices.ContainsFunc(f.Held, func(id uint32) bool { return r.Ledger.Standing(id).Awaited }) {
-		return r.newWait(WaitForWorker, f.Held, f)
+func (d *progressDecision[T]) findWorkerWait() *Wait {
+	hasDurations := len(d.run.config.Clients.Durations) > 0
+	awaitsEvaluation := len(d.facts.Held) > 0 && d.run.config.Evaluate.By == "clients" && hasDurations && d.run.Journal.Awaits()
+	if awaitsEvaluation || slices.ContainsFunc(d.facts.Held, func(id uint32) bool { return d.run.Ledger.Standing(id).Awaited }) {
+		return d.newWait(WaitForWorker, d.facts.Held)
 	}
-	if id, isDue := r.FindDueArrival(); isDue && f.IsConnected != nil && len(r.config.Clients.Durations) > 0 {
-		return r.newWait(WaitForArrival, []uint32{id}, f)
+	if id, isDue := d.run.FindDueArrival(); isDue && d.facts.IsConnected != nil && hasDurations {
+		return d.newWait(WaitForArrival, []uint32{id})
 	}
-	if len(f.Overdue) > 0 {
-		return &Wait{Code: WaitForRound, Clients: f.Overdue}
+	if len(d.facts.Overdue) > 0 {
+		return &Wait{Code: WaitForRound, Clients: d.facts.Overdue}
 	}
 	return nil
 }
 
 // newWait returns the wait for those of the clients and their groups that are not connected, or nil if all are.
-func (r *Run[T]) newWait(code WaitCode, clients []uint32, f *Facts) *Wait {
+func (d *progressDecision[T]) newWait(code WaitCode, clients []uint32) *Wait {
 	missing := slices.Clone(clients)
-	for id, m := range r.Journal.GroupMembers {
+	for id, m := range d.run.Journal.GroupMembers {
 		if slices.Contains(clients, m.Group) {
 			missing = append(missing, id)
 		}
 	}
-	if missing = slices.DeleteFunc(missing, f.isConnected); len(missing) == 0 {
+	if missing = slices.DeleteFunc(missing, d.facts.isConnected); len(missing) == 0 {
 		return nil
 	}
 	slices.Sort(missing)
@@ -151,8 +163,8 @@ func (r *Run[T]) newWait(code WaitCode, clients []uint32, f *Facts) *Wait {
 
 // decideWithoutRounds decides on a run in which no client trains. A present client is then in a window
 // that is not full, or it rests.
-func (r *Run[T]) decideWithoutRounds(f *Facts) Progress {
-	l, clients := r.Ledger, r.groupByStanding(f)
+func (d *progressDecision[T]) decideWithoutRounds() Progress {
+	l, clients := d.run.Ledger, d.groupByStanding()
 	hasPresent, hasFinished, mayReturn := len(clients[Present]) > 0, len(clients[Finished]) > 0, clients[Absent]
 	if !hasFinished { // finished scripts do not wait for a site that has never joined
 		mayReturn = append(mayReturn, clients[Expected]...)
@@ -161,35 +173,35 @@ func (r *Run[T]) decideWithoutRounds(f *Facts) Progress {
 		return Progress{}
 	}
 	if len(mayReturn) > 0 {
-		return Progress{Wait: r.newWait(r.findObstacle(hasPresent), mayReturn, f)}
+		return Progress{Wait: d.newWait(d.findObstacle(hasPresent), mayReturn)}
 	}
-	_, hasBudgets := r.config.Privacy.Sample()
+	_, hasBudgets := d.run.config.Privacy.Sample()
 	isCorrected := semantics.Has(l.Rules(), semantics.LoggedStandings)
 	switch {
 	case hasFinished && hasBudgets && hasPresent && l.CanAdvanceByTime():
 		return Progress{Wait: &Wait{Code: WaitForStopTime}}
 	case hasFinished && hasBudgets:
 		return newStop(ledger.StoppedByBudget)
-	case (hasFinished || isCorrected) && l.Gathered() > 0 && !r.config.Privacy.Enabled():
+	case (hasFinished || isCorrected) && l.Gathered() > 0 && !d.run.config.Privacy.Enabled():
 		return Progress{Due: ledger.Command{Kind: ledger.Flush, Seq: l.Version() + 1}}
 	case hasFinished:
 		return newStop(ledger.StoppedByScripts)
 	case isCorrected && len(clients[Excluded]) > 0:
-		return newStop(r.explainExclusions(clients[Excluded], hasPresent))
+		return newStop(d.explainExclusions(clients[Excluded], hasPresent))
 	case isCorrected && hasPresent:
 		return newStop(ledger.StoppedByClients)
 	}
 	return Progress{Wait: &Wait{Code: WaitForAnyClient, Clients: append(clients[Excluded], clients[Retired]...)}}
 }
 
-func (r *Run[T]) groupByStanding(f *Facts) map[Standing][]uint32 {
+func (d *progressDecision[T]) groupByStanding() map[Standing][]uint32 {
 	clients := map[Standing][]uint32{}
-	for id := range uint32(r.Ledger.Clients()) {
-		standing := r.FindStanding(id)
-		if f.Report != nil && standing != Present && standing != Finished {
-			standing = cmp.Or(f.Report(id), standing)
+	for id := range uint32(d.run.Ledger.Clients()) {
+		standing := d.run.FindStanding(id)
+		if d.facts.Report != nil && standing != Present && standing != Finished {
+			standing = cmp.Or(d.facts.Report(id), standing)
 		}
-		if r.isMember(id) {
+		if d.run.isMember(id) {
 			clients[standing] = append(clients[standing], id)
 		}
 	}
@@ -197,24 +209,24 @@ func (r *Run[T]) groupByStanding(f *Facts) map[Standing][]uint32 {
 }
 
 // findObstacle returns what keeps the present clients from making a version.
-func (r *Run[T]) findObstacle(hasPresent bool) WaitCode {
+func (d *progressDecision[T]) findObstacle(hasPresent bool) WaitCode {
 	switch {
 	case !hasPresent:
 		return WaitForAbsent
-	case r.Ledger.ClientsNeededForSeparation() > 0:
+	case d.run.Ledger.ClientsNeededForSeparation() > 0:
 		return WaitForSeparation
-	case r.Ledger.IsSelectionStalled():
+	case d.run.Ledger.IsSelectionStalled():
 		return WaitForSelection
 	}
 	return WaitForBuffer
 }
 
 // explainExclusions returns the stop reason of a run that cannot go on without its excluded clients.
-func (r *Run[T]) explainExclusions(excluded []uint32, hasPresent bool) string {
-	why := cmp.Or(r.Journal.Failed[excluded[0]].Why, "its updates exceed aggregate.max_norm")
-	if len(excluded) == r.CountClients() && why == notFiniteFailure {
+func (d *progressDecision[T]) explainExclusions(excluded []uint32, hasPresent bool) string {
+	why := cmp.Or(d.run.Journal.Failed[excluded[0]].Why, "its updates exceed aggregate.max_norm")
+	if len(excluded) == d.run.CountClients() && why == notFiniteFailure {
 		return "diverged"
 	}
 	return Failure(fmt.Sprintf("%s without the excluded %s; client %d: %s",
-		r.describeObstacle(r.findObstacle(hasPresent)), listClients(excluded), excluded[0], why))
+		describeObstacle(&d.run.config, d.findObstacle(hasPresent)), listClients(excluded), excluded[0], why))
 }

@@ -58,7 +58,7 @@ func (r *Run[T]) DescribeWait(w Wait, workers []config.Worker) *Wait {
 	if len(w.Sites) > 0 {
 		hosts = words.ShortList(w.Sites)
 	}
-	w.Reason = fmt.Sprintf("waiting for %s: %s", who, r.describeObstacle(w.Code))
+	w.Reason = fmt.Sprintf("waiting for %s: %s", who, describeObstacle(&r.config, w.Code))
 	w.Remedy = fmt.Sprintf("start %s, or give each client up with weir nodes retire, or %s", hosts, stop)
 	switch w.Code {
 	case WaitForStart, WaitForArrival:
@@ -81,8 +81,8 @@ func (r *Run[T]) DescribeWait(w Wait, workers []config.Worker) *Wait {
 }
 
 // describeObstacle says why a run needs the clients that it lacks.
-func (r *Run[T]) describeObstacle(code WaitCode) string {
-	a := &r.config.Aggregate
+func describeObstacle(c *config.Config, code WaitCode) string {
+	a := &c.Aggregate
 	switch code {
 	case WaitForStart:
 		return "the run starts when clients.minimum, or else all clients, have joined"
