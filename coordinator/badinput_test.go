@@ -160,8 +160,8 @@ func (l *lab) impostor(conn transport.Conn, s transport.Subjects) func(client ui
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		for _, c := range h.Clients {
-			hosts[c.Client] = h
+		for _, client := range hosted[h.Worker] { // a heartbeat lists only those that have changed
+			hosts[client] = h
 		}
 	})
 	if err != nil {

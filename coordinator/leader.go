@@ -29,6 +29,8 @@ type leader[T vec.Float] struct {
 
 	// The components, which have the files leader_*.go.
 	sessions    *sessionTable
+	exchanges   *exchangeTable
+	heartbeats  heartbeatRepeater
 	attendance  *attendance
 	waits       waitReporter
 	groups      *groupTable[T] // nil without secure aggregation
@@ -94,6 +96,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 		wg.Go(func() { l.selector.run(ctx) })
 	}
 	wg.Go(func() { n.quorum.RunLeaderTasks(ctx) })
+	wg.Go(func() { l.heartbeats.repeatWhileBusy(ctx) })
 	wg.Go(func() { l.observer.pollNodeLoads(ctx, l.runOnLoop) })
 	n.mu.Lock()
 	n.leader.Store(l)

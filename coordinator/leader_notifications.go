@@ -76,7 +76,7 @@ func (l *leader[T]) sendHeartbeat() {
 	l.n.mu.Lock()
 	b := l.n.newHeartbeatLocked(l.term)
 	l.n.mu.Unlock()
-	l.n.publish(l.n.subjects.Beat(), protocol.Encode(b))
+	l.heartbeats.sendHeartbeat(b)
 }
 
 // serveUntilLogHasRoom answers workers until the log has room for a frame.

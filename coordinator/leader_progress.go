@@ -129,7 +129,7 @@ func (l *leader[T]) publishProgress() {
 	l.waits.overdueClients = l.n.alarms.ListBlockingIDs()
 	l.withLockedState(func(s *replica.State[T]) {
 		describe := func(w replica.Wait) *replica.Wait { return s.DescribeWait(w, l.n.cfg.Workers) }
-		l.sessions.publishView(l.waits.update(l.decideProgressLocked(s).Wait, l.sessions.leaseClock.now, describe))
+		l.sessions.publishView(l.waits.trackWait(l.decideProgressLocked(s).Wait, l.sessions.leaseClock.now, describe))
 	})
 }
 
@@ -146,8 +146,8 @@ type waitReporter struct {
 	stated  *replica.Wait // the newest wait in the node's log, until it ends
 }
 
-// update takes the run's wait, which may be nil, and returns the wait to show.
-func (r *waitReporter) update(w *replica.Wait, now time.Duration, describe func(replica.Wait) *replica.Wait) *replica.Wait {
+// trackWait takes the run's wait, which may be nil, and returns the wait to show.
+func (r *waitReporter) trackWait(w *replica.Wait, now time.Duration, describe func(replica.Wait) *replica.Wait) *replica.Wait {
 	if w == nil || r.current == nil || w.Code != r.current.Code {
 		r.since = now
 	}

@@ -140,6 +140,7 @@ func (l *leader[T]) expireLeases(ctx context.Context) error {
 		gone := l.sessions.removeExpiredSessionsLocked(s.Ledger, s.Finished)
 		leave, rules = l.attendance.selectDepartures(gone, s.Ledger), s.Ledger.Rules()
 	})
+	l.exchanges.dropEndedSessions(l.sessions.workers)
 	for id := range l.attendance.held { // its absence is no sign of a slow machine
 		l.n.alarms.ResetRoundTime(id, l.sessions.leaseClock.read())
 	}

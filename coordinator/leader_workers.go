@@ -47,6 +47,10 @@ func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message
 			n.failOnLostCommits(h.Worker, h.Version)
 			return
 		}
+		if !l.exchanges.restoreHello(h) {
+			l.replyToHeartbeat(m.Reply, protocol.Sync{NeedsAllClients: true})
+			return
+		}
 		if refusal := n.joinPolicy.findRefusal(h); refusal.Refused != "" {
 			if n.joinPolicy.isRefusalFinal(h) { // otherwise the worker's next heartbeat gets the reply
 				l.rejectWorker(h, m.Reply, refusal)
@@ -113,7 +117,10 @@ func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, repl
 	case !isOwner:
 		return l.beginJoin(ctx, h, reply)
 	}
-	l.replyToHeartbeat(reply, l.renewSession(h, s))
+	if s = l.renewSession(h, s); semantics.Has(min(s.Rules, h.Rules), semantics.ShortHeartbeats) {
+		s = l.exchanges.shortenReply(h, s)
+	}
+	l.replyToHeartbeat(reply, s)
 	if !h.Leaving {
 		return nil
 	}
@@ -140,6 +147,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	state := l.processEventsLocked()
+	s.Newest = n.signedVersionLocked() // the base in the clients' states
 	w := l.sessions.workers[h.Worker]
 	if w == nil || w.process != h.Process { // the session expired, but no other process has taken the name
 		w = &workerSession{name: h.Worker, process: h.Process}

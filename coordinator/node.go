@@ -147,7 +147,7 @@ func newNode[T vec.Float](cfg Config, p problem.Problem[T], cancel context.Cance
 	n.status = &statusReporter[T]{
 		cfg: &n.cfg, log: n.log, counters: n.counters, alarms: n.alarms, monitor: n.monitor, statusView: &n.statusView,
 		findSessions: n.findSessions, saveInterim: n.saveInterim, raftStarted: n.raftStarted, isCopyingModels: n.modelCopier.isBusy.Load,
-		mu: &n.mu, stateLocked: n.stateLocked, history: n.history,
+		mu: &n.mu, stateLocked: n.stateLocked, history: n.history, details: statusDetails[T]{mu: &n.mu, stateLocked: n.stateLocked},
 	}
 	n.joinPolicy = &joinPolicy{cfg: &n.cfg, statusView: &n.statusView}
 	return n

@@ -74,6 +74,8 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		proposer:        newBatchProposer(n.quorum.Propose),
 	}
 	l.sessions = newSessionTable(&n.cfg, n.log)
+	l.exchanges = newExchangeTable(term, n.cfg.Run.Clients.Capacity())
+	l.heartbeats.publish = func(b protocol.Beat) { n.publish(n.subjects.Beat(), protocol.Encode(b)) }
 	l.attendance, l.waits = newAttendance(&n.cfg, l.sessions), waitReporter{log: n.log}
 	if n.cfg.Run.Aggregate.Secure {
 		l.groups = &groupTable[T]{

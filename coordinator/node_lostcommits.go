@@ -55,7 +55,7 @@ func (n *node[T]) hasLostCommits(v protocol.Newest) bool {
 		defer n.mu.Unlock()
 		return v.Version > n.state.Ledger.Version() && hmac.Equal([]byte(v.Proof), []byte(n.state.Genesis.Prove(v.Version)))
 	}
-	return behind() && n.quorum.Barrier() == nil && behind()
+	return v.Version > n.statusView.Load().run.Version && behind() && n.quorum.Barrier() == nil && behind()
 }
 
 // failOnLostCommits stops the leader because a worker has proved that committed versions are lost.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"os"
 	"slices"
 	"sync"
@@ -20,7 +19,6 @@ import (
 	"weir/coordinator/web"
 	"weir/internal/build"
 	"weir/internal/capacity"
-	"weir/ledger"
 	"weir/protocol"
 	"weir/record"
 	"weir/replica"
@@ -35,6 +33,7 @@ type statusReporter[T vec.Float] struct {
 	alarms          *alarms.Board
 	monitor         *nodeMonitor
 	statusView      *atomic.Pointer[statusView]
+	details         statusDetails[T]
 	findSessions    func() *sessionTable // nil unless this node is the leader
 	saveInterim     func() error
 	isCopyingModels func() bool
@@ -55,9 +54,7 @@ func (p *statusReporter[T]) Status(ctx context.Context) web.Status {
 	s := p.runStatus()
 	s.Clients = p.clientStatuses()
 	s.SetWait(s.Wait)
-	p.mu.Lock()
-	s.IsEmulated = p.stateLocked().HasEmulatedClients()
-	p.mu.Unlock()
+	s.IsEmulated = p.details.readTotals().isEmulated
 	own := p.nodeStatus()
 	members := p.quorum.Members()
 	others := p.monitor.pollPeers(ctx, members)
@@ -156,60 +153,17 @@ func roleName(q *quorum.Status) string {
 	return web.RoleFollower
 }
 
-// maxClientStatusesPerLockHold bounds the number of clients that are read while node.mu is held.
-const maxClientStatusesPerLockHold = 1024
-
 // clientStatuses returns the status of every client.
 func (p *statusReporter[T]) clientStatuses() []web.ClientStatus {
-	p.mu.Lock()
-	all := make([]web.ClientStatus, p.stateLocked().CountClients())
-	p.mu.Unlock()
-	for first := 0; first < len(all); first += maxClientStatusesPerLockHold {
-		p.mu.Lock()
-		for i := first; i < min(first+maxClientStatusesPerLockHold, len(all)); i++ {
-			all[i] = p.clientStatusLocked(uint32(i))
+	all := p.details.listClients()
+	if sessions := p.findSessions(); sessions != nil {
+		for i := range all {
+			if host := sessions.findShownHost(all[i].ID); host != nil {
+				all[i].SetWorker(host.name, p.statusView.Load().started)
+			}
 		}
-		p.mu.Unlock()
 	}
 	return all
-}
-
-// clientStatusLocked returns the status of one client.
-func (p *statusReporter[T]) clientStatusLocked(id uint32) web.ClientStatus {
-	state := p.stateLocked()
-	contributor := state.FindContributor(id)
-	clientState, k := state.Ledger.Standing(contributor), state.Clients[contributor]
-	s := web.ClientStatus{ID: id, State: clientStateName(clientState), Updates: clientState.Committed, LastLoss: math.NaN()}
-	if s.Standing = state.FindStanding(contributor); s.Standing == replica.Finished {
-		s.State = web.Finished
-	}
-	if s.Staleness = k.Staleness; clientState.Awaited {
-		s.Staleness = state.Ledger.Version() - k.Base
-	}
-	if k.Fates[1].Seq > 0 {
-		s.LastLoss = k.Loss
-	}
-	if wanted := k.Computed + k.Blocked; wanted > 0 {
-		s.Blocked = float64(k.Blocked) / float64(wanted)
-	}
-	if sessions := p.findSessions(); sessions != nil {
-		if host := sessions.findShownHost(id); host != nil {
-			s.SetWorker(host.name, state.Ledger.Started())
-		}
-	}
-	return s
-}
-
-func clientStateName(state ledger.Standing) string {
-	switch {
-	case !state.Present:
-		return web.Absent
-	case state.Awaited:
-		return web.Working
-	case state.Waiting:
-		return web.Waiting
-	}
-	return web.Idle
 }
 
 // Report implements web.Node. It returns the status that this node shares with the other nodes.
@@ -230,10 +184,8 @@ func (p *statusReporter[T]) workerStatuses() (all []web.WorkerStatus) {
 	if sessions == nil {
 		return nil
 	}
-	p.mu.Lock()
-	state := p.stateLocked()
-	holders, totals := maps.Clone(state.Holders), slices.Clone(state.Journal.Machines.Workers)
-	p.mu.Unlock()
+	run := p.details.readTotals()
+	holders, totals := run.holders, run.workers
 	indexByName := map[string]int{}
 	for client := range uint32(p.cfg.Run.Clients.Capacity()) {
 		w := sessions.findShownHost(client)
@@ -353,9 +305,7 @@ func (p *statusReporter[T]) MetricValues() web.MetricValues {
 	if p.cfg.Dir != "" {
 		m.Free = capacity.FreeDiskBytes(p.cfg.Dir)
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	m.Staleness = *p.stateLocked().Ledger.Staleness()
+	m.Staleness = p.details.readTotals().staleness
 	return m
 }
 

@@ -18,6 +18,7 @@ func TestStatusReporterDescribesClientsAndStartup(t *testing.T) {
 		cfg: &Config{Run: cfg}, log: zap.NewNop(), mu: new(sync.Mutex), stateLocked: newTestState(t, cfg),
 		findSessions: func() *sessionTable { return nil },
 	}
+	p.details.mu, p.details.stateLocked = p.mu, p.stateLocked
 	p.stateLocked().Decide(ledger.Command{Kind: ledger.Register, Samples: 1}, nil)
 	all := p.clientStatuses()
 	if len(all) != 3 || all[0].State == web.Absent || all[2].State != web.Absent || all[2].ID != 2 || p.workerStatuses() != nil {

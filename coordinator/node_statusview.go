@@ -67,4 +67,5 @@ func (n *node[T]) publishStatusLocked() {
 		s.node.LogBytes = 0
 	}
 	n.statusView.Store(s)
+	n.status.details.renewCopyLocked()
 }

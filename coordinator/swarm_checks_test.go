@@ -50,8 +50,6 @@ func (s *swarmLab) awaitEnd() error {
 		if status.Updates.Refused > refused { // refusals lead to an exclusion
 			refused, progressed = status.Updates.Refused, time.Now()
 		}
-		// The workers of a stopped run exit if its nodes stay away. The run then asks for them, and ends with a warning.
-		s.hasLostEvaluators = s.hasLostEvaluators || status.Stopped != "" && wait != nil && wait.Code == replica.WaitForRestart
 		if status.Wait != wait {
 			wait, waitingSince = status.Wait, time.Now()
 		}
@@ -181,6 +179,9 @@ func (s *swarmLab) checkRecordIsFinal() error {
 	first := s.findLeader()
 	readSummary := func() string { // the node writes it again after its next snapshot
 		n := s.findStatus(first)
+		if n == nil {
+			return "the node does not run"
+		}
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return string(protocol.Encode(n.stateLocked().SummaryWithSites(nil)))
@@ -269,7 +270,7 @@ func (s *swarmLab) checkResults(r *record.Loaded, files map[string]string) error
 		(r.Summary.BestModel == nil || r.Summary.BestModel.Version != m.AtBestVersion) {
 		return fmt.Errorf("results: the best model is %+v, not that of version %d", r.Summary.BestModel, m.AtBestVersion)
 	}
-	if !s.plan.harmsWorkers() && !s.hasLostEvaluators && strings.Contains(fmt.Sprint(r.Summary.Warnings), "no worker has evaluated") {
+	if !s.plan.harmsWorkers() && strings.Contains(fmt.Sprint(r.Summary.Warnings), "no worker has evaluated") {
 		return errors.New("results: the final model was not evaluated")
 	}
 	return nil

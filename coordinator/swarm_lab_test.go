@@ -40,8 +40,8 @@ type swarmLab struct {
 	fullDisks sync.Map // by node
 	resumes   atomic.Bool
 
-	hasWiped, hasRetired, hasSeenExclusion, hasLostEvaluators bool
-	outcomes                                                  []string
+	hasWiped, hasRetired, hasSeenExclusion bool
+	outcomes                               []string
 }
 
 // typo makes one of the user's functions fail from a version on.

@@ -76,6 +76,8 @@ type Beat struct {
 	// SilentNodes names the nodes that do not answer the leader, separated by spaces. Workers ask them
 	// for no downloads.
 	SilentNodes string `json:",omitzero"`
+	// IsBusy marks a repeated heartbeat: the leader is alive, but its replies wait for its arithmetic or its log.
+	IsBusy bool `json:",omitzero"`
 }
 
 // Hello is a worker's heartbeat. It also registers the worker's clients.
@@ -88,6 +90,8 @@ type Hello struct {
 	Problem string   // digest of the worker's problem; empty once the worker is admitted
 	Build   string   `json:",omitzero"` // the worker's build of weir; empty once it is admitted
 	Clients []Member
+	// Since names an earlier exchange with the same clients. If it is set, Clients has only those that have changed.
+	Since ExchangeID `json:",omitzero"`
 	// Rules is the newest semantics version that the worker supports; 0 up to release 0.2.0.
 	Rules ledger.Rules `json:",omitzero"`
 	// From and Until paginate Clients, which lists the worker's clients in [From, Until). An Until
@@ -159,6 +163,12 @@ type Sync struct {
 	Task    Task  `json:",omitzero"`
 	Clients []Note
 	Rules   ledger.Rules `json:",omitzero"` // the semantics version that the worker must follow
+	// ID is set if the next heartbeat may name this exchange in Hello.Since.
+	ID ExchangeID `json:",omitzero"`
+	// IsDelta says that Clients has only the states that have changed after Hello.Since.
+	IsDelta bool `json:",omitzero"`
+	// NeedsAllClients is the whole reply of a leader that does not know Hello.Since.
+	NeedsAllClients bool `json:",omitzero"`
 	// Frozen is the FrozenDigest of the run's problem.
 	Frozen string `json:",omitzero"`
 	// Schema answers Hello.Table; it is nil until the sites have agreed.

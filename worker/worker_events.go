@@ -10,8 +10,11 @@ import (
 	"weir/transport"
 )
 
-// finalOutcomeTimeout is how long the worker waits for outstanding outcomes after the run stops.
-const finalOutcomeTimeout = 5 * time.Second
+// How long the worker of a stopped run waits for a silent leader.
+const (
+	finalOutcomeTimeout    = 5 * time.Second         // if only outcomes are outstanding
+	finalEvaluationTimeout = protocol.RestartTimeout // if the run still needs workers, and its nodes may be restarting
+)
 
 // subscribe subscribes to the leader's messages.
 func (w *worker[T]) subscribe() ([]transport.Subscription, error) {
@@ -175,6 +178,7 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 		w.Log.Info("following a new leader", zap.String("node", b.Node), zap.Uint64("term", b.Term))
 		w.sender.connectToLeader(b.Node)
 		w.heartbeats.nameTakenSince = time.Time{}
+		w.heartbeats.lists.Reset()
 		if w.tasks.cancelUpload != nil {
 			w.tasks.cancelUpload() // the old leader will not respond
 		}
@@ -183,8 +187,10 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 			w.wakeups.wakeClientAt(c, time.Now())
 		}
 	}
-	if change.hasStopped || b.Evaluating {
-		w.outcomeDeadline = time.Now().Add(finalOutcomeTimeout)
+	if change.hasStopped || b.Evaluating || b.IsBusy {
+		if w.outcomeDeadline = time.Now().Add(finalOutcomeTimeout); b.Evaluating {
+			w.outcomeDeadline = time.Now().Add(finalEvaluationTimeout)
+		}
 		w.wakeups.wakeLoopAt(w.outcomeDeadline)
 	}
 	if change.hasNewLeader && w.heartbeats.cancelInFlight != nil {

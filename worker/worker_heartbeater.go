@@ -41,11 +41,11 @@ func (b *backoff) next() time.Duration {
 
 // heartbeatExchange is one worker heartbeat (protocol.Hello) and the leader's response.
 type heartbeatExchange struct {
-	sentAt       time.Time
-	nextClientID uint32 // Hello.Until
-	answeredAt   time.Time
-	answer       protocol.Sync
-	err          error
+	sentAt     time.Time
+	hello      protocol.Hello // with all its clients
+	answeredAt time.Time
+	answer     protocol.Sync
+	err        error
 }
 
 // heartbeater times the worker's heartbeats, and notices when they go unanswered.
@@ -55,6 +55,7 @@ type heartbeater struct {
 	countClients func() int
 	wakeLoopAt   func(time.Time)
 
+	lists           protocol.ClientLists
 	results         chan *heartbeatExchange
 	cancelInFlight  context.CancelFunc // cancels the heartbeat in flight; nil if there is none
 	nextAt          time.Time

@@ -30,9 +30,8 @@ func (w *worker[T]) sendHeartbeat() {
 		w.heartbeats.recordMissed(transport.ErrNoResponders)
 		return
 	}
-	next := w.buildHeartbeat(false)
-	g := &heartbeatExchange{sentAt: now, nextClientID: next.Until}
-	hello, subject := protocol.Encode(next), w.leader.subjects.Hello()
+	g := &heartbeatExchange{sentAt: now, hello: w.buildHeartbeat(false)}
+	hello, subject := protocol.Encode(w.heartbeats.lists.ShortenHello(g.hello)), w.leader.subjects.Hello()
 	ctx, cancel := context.WithTimeout(w.ctx, min(minHeartbeatTimeout+4*w.heartbeats.roundTripTime, maxHeartbeatTimeout))
 	w.heartbeats.cancelInFlight = cancel
 	w.goroutines.Go(func() {
@@ -116,8 +115,14 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	case errors.Is(g.err, transport.ErrClosed):
 		return g.err
 	case g.err != nil:
-		w.heartbeats.backOff()
-		w.heartbeats.recordMissed(g.err)
+		w.heartbeats.lists.Reset()
+		if w.heartbeats.backOff(); w.leader.lastBusyTime.Before(g.sentAt) { // another server would not answer sooner
+			w.heartbeats.recordMissed(g.err)
+		}
+		return nil
+	case !w.heartbeats.lists.RestoreSync(&g.hello, &g.answer):
+		w.heartbeats.lists.Reset()
+		w.heartbeats.expedite()
 		return nil
 	case g.answer.Refused != "" && (w.identity.adoptLegacyDigest(&g.answer) || w.identity.declareOwnDatasetSizes(&g.answer)):
 		w.heartbeats.expedite()
@@ -137,6 +142,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	w.heartbeats.recordLeaderContact()
 	w.heartbeats.nameTakenSince = time.Time{}
 	w.handleLeaderHeartbeat(g.answer.Beat)
+	w.heartbeats.lists.RecordExchange(&g.hello, &g.answer)
 	w.leader.term = g.answer.Term
 	if w.joinedAt.IsZero() {
 		w.joinedAt = time.Now()
@@ -166,7 +172,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		}
 	}
 	w.startTask(g.answer.Task)
-	w.heartbeats.nextClientID = g.nextClientID
+	w.heartbeats.nextClientID = g.hello.Until
 	if w.heartbeats.urgentLeft = max(w.heartbeats.urgentLeft-1, 0); w.heartbeats.urgentLeft > 0 {
 		w.heartbeats.nextAt = time.Now()
 		return nil

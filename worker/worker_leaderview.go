@@ -16,6 +16,7 @@ type leaderView struct {
 	newestKnownVersion protocol.Newest    // the newest version that the worker has heard of
 	term               uint64             // raft term of the last leader that answered a heartbeat; only it is sent updates
 	lastContact        time.Time          // when the last message from the run's leader arrived
+	lastBusyTime       time.Time          // when the leader last said that its replies are delayed
 	heartbeat          protocol.Beat      // the leader's latest heartbeat
 }
 
@@ -33,6 +34,9 @@ func (l *leaderView) recordHeartbeat(b protocol.Beat) (change leaderChange, isCu
 	l.lastContact = time.Now()
 	if b.Term < l.heartbeat.Term {
 		return change, false
+	}
+	if b.IsBusy {
+		l.lastBusyTime = l.lastContact
 	}
 	change.hasNewLeader = b.Term != l.heartbeat.Term || b.Node != l.heartbeat.Node
 	change.hasStopped = l.heartbeat.Stopped == "" && b.Stopped != "" || l.heartbeat.Evaluating && !b.Evaluating
