@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -195,6 +196,36 @@ func TestClusterStartFails_Long(t *testing.T) {
 			t.Errorf("%s: %v\n%s", args[0], err, out)
 		}
 	}
+}
+
+// A login node may have neither weir nor Go.
+func TestClusterIsControlledWithoutWeir_Long(t *testing.T) {
+	suite.Long(t)
+	b := newBash(t, "cluster", "WEIR="+binary(t), "MACHINES="+t.TempDir(), pathWithWeir(t))
+	b.write(t, "hosts", "coordinator node-1 h1\nworker worker-1 h1\n") // the run waits for worker-2
+	b.write(t, "cluster.yaml", local)
+	b.write(t, "run.yaml", tinyRun)
+	bare, bin := b, t.TempDir()
+	for _, name := range []string{"weir", "go"} {
+		if err := os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\nexit 127\n"), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	bare.env = slices.Concat(b.env, []string{"WEIR=", strings.Replace(pathWithWeir(t), "=", "="+bin+":", 1)})
+	compareWithWeir := func(verb string) {
+		want, wantErr := b.command(verb).CombinedOutput()
+		if got, err := bare.command(verb).CombinedOutput(); string(got) != string(want) || (err == nil) != (wantErr == nil) {
+			t.Errorf("%s: %v\n%s\nwith weir: %v\n%s", verb, err, got, wantErr, want)
+		}
+	}
+	t.Cleanup(func() { b.command("stop").Run() }) //nolint:errcheck // it may have ended
+	b.run(t, "start", "--config", "run.yaml", "--insecure")
+	compareWithWeir("status")
+	if out := bare.run(t, "stop"); out != "worker-1 has ended\nnode-1 has ended\n" {
+		t.Errorf("stop says:\n%s", out)
+	}
+	compareWithWeir("status")
+	compareWithWeir("wait")
 }
 
 // TestClusterRunsTwice_Long begins in the folders of a release, which had one state folder for each process.
