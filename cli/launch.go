@@ -36,6 +36,7 @@ type launchCmd struct {
 	Status launchStatusCmd `cmd:"" help:"Show the state of a launched run."`
 	Scale  launchScaleCmd  `cmd:"" help:"Add or remove workers. Clients keep their state."`
 	Pause  launchPauseCmd  `cmd:"" help:"Stop the workers after their rounds; start continues the run."`
+	Update launchUpdateCmd `cmd:"" help:"Send the edited code to a run that has failed or is paused, and continue it."`
 	Stop   launchStopCmd   `cmd:"" help:"End a launched run at its newest version."`
 	Delete launchDeleteCmd `cmd:"" help:"Remove a launch: its processes, their state, and its folder."`
 
@@ -44,7 +45,7 @@ type launchCmd struct {
 
 func (launchCmd) Help() string {
 	return `A launch is a folder with all that a run needs on a cluster: keys, the clients of each worker, and a copy of the config and
-of the trainer's folder. It remembers where and how it was submitted. A changed run needs a new --name.
+of the trainer's folder. It remembers where and how it was submitted. A changed config needs a new --name.
 
 Examples:
 
@@ -165,6 +166,9 @@ func (f *launchFlags) createLaunch(term console.Terminal, s launch.Spec, p launc
 		s.Needs.WorkerMemory = int64(f.Memory) << 10
 	}
 	l, err := launch.Create(f.Out, s, p, project)
+	if err == nil {
+		err = recordLaunchedCode(l)
+	}
 	if err != nil {
 		return err
 	}
@@ -242,8 +246,7 @@ func (c *launchRunFlags) planRun(
 		return cfg, p, project, err
 	}
 	s.HasOwnData = s.Kind == launch.SSHRun && cfg.Clients.OwnData
-	isExcluded := func(root, path string) bool { return isKeyOrResult(root, path) || s.HasOwnData && isTableFile(path) }
-	if project, err = launch.PackRun(c.Config, cfg, *s, isExcluded); err != nil {
+	if project, err = packLaunchedRun(c.Config, cfg, *s); err != nil {
 		return cfg, p, project, err
 	}
 	if describeLaunchedRun(term, cfg); project.Warning != "" {
@@ -254,6 +257,10 @@ func (c *launchRunFlags) planRun(
 		fmt.Fprintf(term.Err, "weir: each trainer has one thread; to use all cores, add --set problem.threads=%d\n", c.CPUs/c.GPUs)
 	}
 	return cfg, p, project, nil
+}
+
+func packLaunchedRun(file string, cfg config.Config, s launch.Spec) (launch.Project, error) {
+	return launch.PackRun(file, cfg, s, func(root, path string) bool { return isKeyOrResult(root, path) || s.HasOwnData && isTableFile(path) })
 }
 
 // describeLaunchedRun prints what weir sim says of a config before it trains.

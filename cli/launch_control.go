@@ -42,17 +42,21 @@ type launchStartCmd struct{ launchArg }
 // Run submits a launch, or continues it.
 func (c *launchStartCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
-		if advice := adviseAfterFailedLaunch(l.ReadResults().Dir); advice != "" {
+		if advice := adviseAfterFailedLaunch(l); advice != "" && l.ReadResults().IsFinal {
 			return console.Usagef("%s has failed; %s", l.Name, advice)
 		}
-		if err := b.Start(ctx); err != nil {
-			return err
-		}
-		if fmt.Fprintf(term.Out, "%s is started\n", l.Name); l.Kind != launch.KubernetesSite {
-			fmt.Fprintf(term.Out, "next: %s\n", l.FormatCommand("wait"))
-		}
-		return nil
+		return startLaunch(ctx, term, l, b)
 	})
+}
+
+func startLaunch(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend) error {
+	if err := b.Start(ctx); err != nil {
+		return err
+	}
+	if fmt.Fprintf(term.Out, "%s is started\n", l.Name); l.Kind != launch.KubernetesSite {
+		fmt.Fprintf(term.Out, "next: %s\n", l.FormatCommand("wait"))
+	}
+	return nil
 }
 
 type launchPauseCmd struct{ launchArg }
@@ -127,11 +131,15 @@ func (c *launchFetchCmd) fetchResultsLocked(
 				"or give them up with delete --force:\n%v\n", err)
 			err = nil
 		}
-		err = cmp.Or(err, (&nodesCollectCmd{Dir: out}).Run(term)) // after an error, the logs may still explain it
+		err = cmp.Or(err, copyCodeRecord(l.Dir, incoming), (&nodesCollectCmd{Dir: out}).Run(term)) // the logs may explain an error
 	}
 	if runfolder.PathExists(out, "") {
 		isFinal := err == nil && missing == nil && ctx.Err() == nil && stage != launch.Running
-		err = errors.Join(err, l.RecordResults(launch.Results{Dir: out, IsFinal: isFinal, HasSavedFiles: true}))
+		results := launch.Results{Dir: out, IsFinal: isFinal, HasSavedFiles: true}
+		if missing != nil {
+			results.Missing = missing.Error()
+		}
+		err = errors.Join(err, l.RecordResults(results))
 	}
 	return out, err
 }
@@ -158,19 +166,10 @@ func (c *launchFetchCmd) reportOutcome(
 	if outcome == nil && !hasEnded(loaded.Summary) {
 		outcome = errors.New("the workers have finished, but no node has written its record yet: repeat this command")
 	}
-	if advice := adviseAfterFailedLaunch(out); advice != "" {
+	if advice := adviseAfterFailedLaunch(l); advice != "" {
 		fmt.Fprintln(term.Err, "weir: "+advice)
 	}
 	return cmp.Or(checkRunResult(loaded.Summary), outcome)
-}
-
-// adviseAfterFailedLaunch returns the next step if an error has ended the fetched run after some training, and otherwise "".
-func adviseAfterFailedLaunch(results string) string {
-	if s, _, err := record.ReadSummary(results); results == "" || err != nil || s.StoppedBy != "error" || s.Versions == 0 {
-		return ""
-	}
-	return "a launch keeps its code: correct the program, and launch it with a new --name and --set " +
-		words.ShellQuote("problem.start="+filepath.Join(results, "model.safetensors"))
 }
 
 func hasEnded(s record.Summary) bool { return s.StoppedBy != "killed" && s.StoppedBy != "interrupt" }
@@ -271,6 +270,9 @@ func checkNothingIsLost(ctx context.Context, l *launch.Launch, b launch.Backend)
 		return nil
 	case l.Kind == launch.KubernetesSite:
 		return console.Usagef("%s would lose its identity and its privacy accounts: add --force", l.Name)
+	case l.ReadResults().Missing != "":
+		return console.Usagef("%s has results that were not fetched: use %s when these answer, or add --force:\n%s",
+			l.Name, l.FormatCommand("wait"), l.ReadResults().Missing)
 	case !hasFetchedAll(l) || hasContinued(ctx, l, b):
 		return console.Usagef("%s may have results that were not fetched: use %s, or add --force", l.Name, l.FormatCommand("wait"))
 	case launch.HasWithheldFiles(results):

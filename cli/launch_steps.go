@@ -41,13 +41,14 @@ type stepInstallCmd struct {
 func (c *stepInstallCmd) Run() error { return launch.ReceiveProject(os.Stdin, c.Dir) }
 
 type stepAwaitCmd struct {
-	Dir string `arg:""`
+	Dir    string `arg:""`
+	Digest string
 }
 
 // Run holds a pod back until it has a project that was too large for its manifests.
 func (c *stepAwaitCmd) Run(ctx context.Context, term console.Terminal) error {
 	fmt.Fprintln(term.Err, "waiting for weir launch start or wait to upload the project")
-	return launch.AwaitProject(ctx, c.Dir)
+	return launch.AwaitProject(ctx, c.Dir, c.Digest)
 }
 
 type stepReachCmd struct {

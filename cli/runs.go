@@ -14,6 +14,7 @@ import (
 	"weir/cli/console"
 	"weir/cli/internal/display"
 	"weir/cli/internal/remote"
+	"weir/cli/internal/runfolder"
 	"weir/internal/dirlock"
 	"weir/record"
 	"weir/service"
@@ -170,6 +171,9 @@ func readRunListing(dir string) (runListing, error) {
 	command := "sim"
 	if record.OnCluster(dir) {
 		command = "up"
+	} else if runfolder.PathExists(dir, collectedListFile) {
+		r.Next = "unfinished on its cluster"
+		return r, nil
 	}
 	r.Next = fmt.Sprintf("go on with: weir %s --resume %s", command, display.ShellQuote(dir))
 	return r, nil

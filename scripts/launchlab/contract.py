@@ -37,6 +37,8 @@ def choose_steps(seed: int) -> list[str]:
     changes.append(chooser.choice([step for step in CHANGES if step not in changes]))
     steps = [changes[0], *chooser.sample(OTHER_STEPS, 4)]
     chooser.shuffle(steps)
+    if seed % 3 == 1:
+        steps.insert(chooser.randrange(len(steps) + 1), "fail_and_update")
     return [*steps, changes[1], "stop" if seed % 5 else "stop_without_a_machine"]
 
 

@@ -22,6 +22,8 @@ class Counter(weir.Trainer):
 
     def work(self, client: Any, model: dict[str, Any], round: Any) -> Any:
         time.sleep(0.4)
+        if CODE != "corrected" and os.path.exists("bad-input"):
+            raise ValueError("bad input")
         rounds = client.state["rounds"] = client.state.get("rounds", 0) + 1
         origin = f"{CODE}/{os.environ.get('NOTE')}/{len(os.environ.get('HUB_TOKEN', ''))}"
         with open(f"rounds-{client.id}.txt", "a") as journal:

@@ -4,6 +4,7 @@ The checks read the lab's disks, and so do not rely on what weir reports.
 """
 
 import json
+import math
 import random
 import re
 import shlex
@@ -54,6 +55,7 @@ class Sequence(ABC):
         self.lost_states: list[tuple[float, float]] = []  # when clients may have begun anew
         self.waiter: subprocess.Popen[str] | None = None
         self.history: list[str] = []
+        self.corrected_at = math.inf
 
     @abstractmethod
     def submit(self, arguments: str) -> None:
@@ -133,6 +135,20 @@ class Sequence(ABC):
         assert self.read_disks() == rounds, "a paused run trains"
         self.weir("start")
 
+    def fail_and_update(self) -> None:
+        """Lets the trainer meet an error, and continues the run with corrected code."""
+        self.weir("update", fails=True, says="weir launch pause")
+        for copy in self.list_projects():
+            (copy / "files/bad-input").touch()
+        self.weir("wait", fails=True, says="weir launch update")
+        self.finish_waiter(2)
+        self.weir("start", fails=True, says="weir launch update")
+        code = (self.project / "train.py").read_text()
+        (self.project / "train.py").write_text(re.sub(r"CODE = .*", 'CODE = "corrected"', code))
+        self.corrected_at = time.time()
+        self.weir("update", says="train.py changed after version")
+        (self.project / "train.py").write_text(code)
+
     def wait(self) -> None:
         """Leaves a wait running beside the following steps."""
         self.waiter = self.waiter or self.shell.start(f"weir launch wait {self.launch}")
@@ -170,6 +186,8 @@ class Sequence(ABC):
         assert set(read_rounds(results.glob("files/*/rounds-*"))) == self.seen, "files are lost"
         assert json.loads((results / "summary.json").read_text())["versions"] >= self.version
         assert (results / "model.safetensors").stat().st_size > 0
+        revisions = json.loads((results / "code.json").read_text())["revisions"]
+        assert len(revisions) == 1 + self.history.count("fail_and_update"), revisions
         assert not self.folder.exists()
         retry(self.check_nothing_left)
 
@@ -177,8 +195,9 @@ class Sequence(ABC):
         rounds = self.read_disks()
         assert self.seen <= set(rounds), "the trainer's files have lost lines"
         self.seen = set(rounds)
-        origins = {r.origin for r in rounds}
-        assert origins == {f"original/{NOTE}/{len(TOKEN)}"}, origins
+        for r in rounds:
+            code = "original" if r.time < self.corrected_at else "corrected"
+            assert r.origin == f"{code}/{NOTE}/{len(TOKEN)}", r
         for client in range(CLIENTS):
             for old, new in pairwise(r for r in rounds if r.client == client):
                 may_be_lost = any(old.time < b and a < new.time for a, b in self.lost_states)

@@ -18,6 +18,9 @@ type Backend interface {
 	Start(ctx context.Context) error
 	// Pause stops the workers after their rounds, and keeps all state.
 	Pause(ctx context.Context) error
+	// Update ends all processes of a run that does not train, and gives the launch another project. Start then
+	// continues the run, also after an error.
+	Update(ctx context.Context, p Project) error
 	// Observe returns how far the launch has come.
 	Observe(ctx context.Context) (State, error)
 	// StopRun ends the run for good, as weir nodes stop does.

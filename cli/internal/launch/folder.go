@@ -23,15 +23,16 @@ import (
 
 // The files of a launch's folder.
 const (
-	SpecFile      = "weir-launch.json"
-	manifestsFile = "manifests.yaml"
-	jobFile       = "job.sbatch"
-	clusterFile   = "cluster.yaml"
-	keysFolder    = "keys"
-	operatorKeys  = "operator" // in keysFolder
-	leftOutFile   = "left-out.txt"
-	projectFile   = "project.tar.gz"
-	resultsFile   = "results.json"
+	SpecFile         = "weir-launch.json"
+	manifestsFile    = "manifests.yaml"
+	jobFile          = "job.sbatch"
+	clusterFile      = "cluster.yaml"
+	keysFolder       = "keys"
+	operatorKeys     = "operator" // in keysFolder
+	leftOutFile      = "left-out.txt"
+	projectFile      = "project.tar.gz"
+	sourceConfigFile = "source.yaml"
+	resultsFile      = "results.json"
 )
 
 // DefaultParent holds the folders of launches without --out.
@@ -98,6 +99,10 @@ type Launch struct {
 
 	Trainer    string `json:",omitempty"` // the program that problem.command starts
 	StartModel string `json:",omitempty"` // the file on this machine from which problem.start was copied
+	// IsUpdated says that the run's code was replaced, so its nodes continue after an error.
+	IsUpdated bool `json:",omitzero"`
+	// UpdateDigest is then the digest of the project's archive, unless the back end has none.
+	UpdateDigest string `json:",omitempty"`
 	// IsUploaded says that the project is too large for manifests, so pods wait for a command to send it.
 	IsUploaded bool `json:",omitzero"`
 }
@@ -176,6 +181,11 @@ func (l *Launch) writeFiles(project Project) error {
 	}
 	if err := os.WriteFile(l.joinPath(leftOutFile), []byte(strings.Join(append(project.leftOut, ""), "\n")), 0o666); err != nil {
 		return err
+	}
+	if project.sourceConfig != nil {
+		if err := os.WriteFile(l.joinPath(sourceConfigFile), project.sourceConfig, 0o666); err != nil {
+			return err
+		}
 	}
 	if err := write(project); err != nil {
 		return err
@@ -267,6 +277,8 @@ type Results struct {
 	IsFinal bool
 	// HasSavedFiles is false after a fetch of release 0.5.0, which could omit the trainers' own files.
 	HasSavedFiles bool
+	// Missing says whose files have not arrived.
+	Missing string `json:",omitempty"`
 }
 
 // ReadResults returns what the last fetch has recorded.

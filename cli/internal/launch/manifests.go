@@ -204,8 +204,8 @@ func (m *manifests) addNodes(cluster string) {
 	for _, key := range listSortedKeys(files) {
 		items = append(items, object{"key": key, "path": strings.Replace(key, ".", "/", 1)})
 	}
-	p := m.newPod("node", "coordinator", "--id=$(POD)", "--config="+podConfig, "--cluster="+podCluster, "--keys="+podKeys,
-		"--dir="+podState, "--data="+podData, "--stay", "--job")
+	p := m.newPod("node", addResumeFlag(m.Launch, "coordinator", "--id=$(POD)", "--config="+podConfig, "--cluster="+podCluster,
+		"--keys="+podKeys, "--dir="+podState, "--data="+podData, "--stay", "--job")...)
 	p.addEnv(object{"name": "POD", "valueFrom": object{"fieldRef": object{"fieldPath": "metadata.name"}}})
 	p.requestResources("250m", m.Needs.NodeMemory, 0)
 	p.mountCluster(cluster)

@@ -140,7 +140,7 @@ func (p *pod) buildSpec() object {
 		inits = append(inits, p.buildContainer(name, object{"args": args, "resources": p.container["resources"]}, mounts...))
 	}
 	if p.projectDir != "" && p.launch.IsUploaded {
-		addInit(unpackContainer, []string{"launch", "step", "await", p.projectDir})
+		addInit(unpackContainer, []string{"launch", "step", "await", p.projectDir, "--digest=" + p.launch.UpdateDigest})
 	} else if p.projectDir != "" {
 		var sources []object
 		for _, name := range p.parts {

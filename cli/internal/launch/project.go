@@ -33,6 +33,7 @@ type Project struct {
 	earlierDigests      []string
 	leftOut             []string // the files and folders that are not copied
 	trainer, startModel string
+	sourceConfig        []byte // of a run, with this machine's paths
 	// Warning says what the processes may lack.
 	Warning string
 
@@ -69,6 +70,7 @@ func PackRun(file string, cfg config.Config, s Spec, isExcluded ExcludeFunc) (Pr
 	}
 	project, err := newBundledProject(root, b)
 	project.leftOut, project.trainer, project.startModel, project.Warning = b.LeftOut, FindTrainer(cfg), selection.Model, warning
+	project.sourceConfig = cfg.Written()
 	// Release 0.5.0 has no launch of a project that it could not pack.
 	if old, err := bundle.PackExcept(file, cfg.UnderRules(min(cfg.Rules(), ledger.RulesV6)), selection.IsExcluded); err == nil &&
 		(selection.IsShared || old.PrepareForSites(file) == nil) {

@@ -71,8 +71,7 @@ func TestWhatTravelsAndWhatComesBack(t *testing.T) {
 			t.Fatalf("%s leaves out %v: %v", kind, project.leftOut, err)
 		}
 		dir := t.TempDir()
-		if err := errors.Join(pipeData(project.write, func(r io.Reader) error { return extractEntries(r, dir, true) }),
-			writeIndex(dir)); err != nil {
+		if err := pipeData(project.write, func(r io.Reader) error { return installFiles(r, dir, true) }); err != nil {
 			t.Fatal(err)
 		}
 		copied, saved, private := map[string]string{}, map[string]string{}, map[string]string{}
@@ -90,5 +89,44 @@ func TestWhatTravelsAndWhatComesBack(t *testing.T) {
 		if got := fmt.Sprint(listSortedKeys(saved), listSortedKeys(private)); err != nil || got != "[files/w/final.pt] [files/w.withheld]" {
 			t.Errorf("%s fetches %s: %v", kind, got, err)
 		}
+	}
+}
+
+func TestAnUpdateAppliesOnlyTheUsersEdits(t *testing.T) {
+	root, there := t.TempDir(), t.TempDir()
+	writeTestFiles(t, root, map[string]string{
+		"run.yaml": "problem: {kind: program, command: [python, train.py]}", "train.py": "typo", "old.py": "code", "best.pt": "untrained",
+	})
+	cfg, err := config.Load(root+"/run.yaml", []string{"seed=7"})
+	send := func() Project {
+		project, packErr := PackRun(root+"/run.yaml", cfg, Spec{}, func(_, _ string) bool { return false })
+		if err = errors.Join(err, packErr); err == nil {
+			err = pipeData(project.write, func(r io.Reader) error { return installFiles(r, there, false) })
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return project
+	}
+	l, err := Create(t.TempDir(), Spec{Kind: SlurmRun, Nodes: 1}, Plan{}, send())
+	if err != nil {
+		t.Fatal(err)
+	}
+	firstConfig, _ := os.ReadFile(there + "/config.yaml")
+	writeTestFiles(t, there, map[string]string{"files/best.pt": "trained", "files/log.txt": "lines"})
+	writeTestFiles(t, root, map[string]string{"train.py": "code", "new.py": "code", "run.yaml": "seed: 8"})
+	cfg, err = l.LoadSourceConfig()
+	err = errors.Join(err, os.Remove(root+"/old.py"))
+	send()
+	for name, want := range map[string]string{
+		"files/train.py": "code", "files/new.py": "code", "files/old.py": "", "files/best.pt": "trained", "config.yaml": string(firstConfig),
+	} {
+		if got, _ := os.ReadFile(filepath.Join(there, name)); string(got) != want {
+			t.Errorf("%s has %q, want %q", name, got, want)
+		}
+	}
+	saved := map[string]string{}
+	if err := addSavedFiles(saved, "w", there, false); err != nil || fmt.Sprint(listSortedKeys(saved)) != "[files/w/best.pt files/w/log.txt]" {
+		t.Errorf("the trainer's files are %v: %v", saved, err)
 	}
 }

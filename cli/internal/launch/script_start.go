@@ -120,7 +120,7 @@ const unpackCommand = `rm -rf .incoming && mkdir .incoming && tar -C .incoming -
 	`mv -f ".incoming/$f" "$f" && cksum "$f" >>.copied || exit; done && sort -u -o .copied .copied && rm -rf .incoming`
 
 // installProject gives a machine the project and weir.
-func (s *Script) install(ctx context.Context, machine string, c projectCopy) error {
+func (s *Script) installProject(ctx context.Context, machine string, c projectCopy) error {
 	var said strings.Builder
 	command := fmt.Sprintf("a=%s/%s named=%s; cat >$a.new && [ -s $a.new ] && tar -tf - <$a.new >/dev/null && mv $a.new $a || exit; ",
 		s.runDir, frozenProjectFile, words.ShellQuote(" "+strings.Join(c.NamedFiles, " ")+" "))

@@ -67,11 +67,14 @@ func (j SlurmJob) writeSlurmFiles(project Project) error {
 	if err != nil {
 		return err
 	}
-	err = pipeData(project.write, func(r io.Reader) error { return extractEntries(r, dir, true) })
-	if err = errors.Join(err, writeIndex(dir)); err != nil {
+	if err := j.installProject(project); err != nil {
 		return err
 	}
 	return j.writeJobScript()
+}
+
+func (j SlurmJob) installProject(project Project) error {
+	return pipeData(project.write, func(r io.Reader) error { return installFiles(r, j.joinPath(projectFolder), true) })
 }
 
 func (j SlurmJob) writeJobScript() error {

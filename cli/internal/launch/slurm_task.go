@@ -102,7 +102,9 @@ func (j SlurmJob) RunTask(ctx context.Context, t SlurmTask) error {
 			AwaitRecord(ctx, j.joinPath(stateFolder, id), recordTimeouts[stage])
 			return true
 		}
-		processes.Go(func() { _, errs[i+1] = j.superviseProcess(ctx, id, mustStop, "coordinator", "--stay", "--job") })
+		processes.Go(func() {
+			_, errs[i+1] = j.superviseProcess(ctx, id, mustStop, addResumeFlag(j.Launch, "coordinator", "--stay", "--job")...)
+		})
 	}
 	id, devices := j.Plan.Workers[t.Rank].ID, strings.FieldsFunc(os.Getenv("CUDA_VISIBLE_DEVICES"), func(r rune) bool { return r == ',' })
 	args := append([]string{"worker", "--job", "--drain=" + slurmDrainTimeout.String()}, j.Needs.buildWorkerFlags(devices)...)

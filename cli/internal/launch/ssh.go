@@ -38,7 +38,7 @@ func (l *Launch) listHostProcesses() (all []Process) {
 		flags = append(flags, "--data="+path.Join("../..", strings.TrimPrefix(l.Data, "~/")))
 	}
 	for i, id := range l.Plan.Nodes {
-		all = append(all, Process{nodeRole, id, l.Machines[i].Destination, flags})
+		all = append(all, Process{nodeRole, id, l.Machines[i].Destination, addResumeFlag(l, flags...)})
 	}
 	for i, m := range slices.Concat(l.Machines, l.AddedMachines) {
 		all = append(all, Process{workerRole, l.Plan.nameWorker(i), m.Destination, slices.Concat(flags, l.Needs.buildWorkerFlags(nil))})
@@ -75,14 +75,14 @@ func (s *sshBackend) inspectLaunch(ctx context.Context) (*Hosts, inspection, err
 	return h, h.inspectProcesses(ctx, h.Processes), ctx.Err()
 }
 
-// installProject gives a machine weir and the project, once. If the machine has this build of weir, as from the
+// installProject gives a machine weir and the project, unless it has them. If the machine has this build of weir, as from the
 // same wheel, it uses that, and so may have another system than this one.
 func (s *sshBackend) installProject(ctx context.Context, machine string) error {
 	h := s.newHosts(s.term)
 	var out strings.Builder
 	err := h.runAfterSetup(ctx, machine, &out, "umask 077; mkdir -p "+h.Dir+"; "+h.inDir(fmt.Sprintf(
-		`if [ -e %s/%s ]; then echo has-project; elif w=$(command -v weir) && [ "$("$w" launch step build)" = %s ]; then `+
-			`rm -f weir; { ln -L "$w" weir || cp "$w" weir; } && echo has-weir; fi`, projectFolder, unpackedMarker,
+		`if grep -qs '^%s' %s/%s; then echo has-project; elif w=$(command -v weir) && [ "$("$w" launch step build)" = %s ]; then `+
+			`rm -f weir; { ln -L "$w" weir || cp "$w" weir; } && echo has-weir; fi`, s.UpdateDigest, projectFolder, unpackedMarker,
 		words.ShellQuote(build.Version()))))
 	if err != nil || strings.Contains(out.String(), "has-project") {
 		return err

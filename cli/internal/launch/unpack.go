@@ -15,15 +15,12 @@ import (
 	"strings"
 
 	"weir/internal/atomicfile"
-	"weir/internal/json"
 	"weir/service/bundle"
 )
 
 const (
 	// unpackedMarker exists in a project's folder once that is complete. It has the archive's digest.
 	unpackedMarker = ".unpacked"
-	// indexFile has the size and time of each file as it was unpacked. All others are the trainer's own.
-	indexFile = ".index.json"
 	// savedFilesFolder is the part of a fetched run folder that has each worker's own files.
 	savedFilesFolder = "files"
 	// withheldSuffix ends an empty file in savedFilesFolder that stands for the files of a private run.
@@ -53,7 +50,7 @@ func ReceiveProject(packed io.Reader, dir string) error {
 	digest := sha256.New()
 	r, err := gzip.NewReader(io.TeeReader(packed, digest))
 	if err == nil {
-		err = errors.Join(os.MkdirAll(dir, 0o700), ExtractArchive(r, dir), writeIndex(dir))
+		err = installFiles(r, dir, false)
 	}
 	if err != nil {
 		return fmt.Errorf("unpacking the project into %s: %w", dir, err)
@@ -61,39 +58,21 @@ func ReceiveProject(packed io.Reader, dir string) error {
 	return atomicfile.WriteBytes(filepath.Join(dir, unpackedMarker), fmt.Appendf(nil, "%x", digest.Sum(nil)))
 }
 
-// AwaitProject returns when another process has received the project into dir.
-func AwaitProject(ctx context.Context, dir string) error {
+// AwaitProject returns when another process has received the project into dir. An empty digest matches any project.
+func AwaitProject(ctx context.Context, dir, digest string) error {
 	return pollUntil(ctx, func() (bool, error) {
-		_, err := os.Stat(filepath.Join(dir, unpackedMarker))
-		return err == nil, nil
+		marker, err := os.ReadFile(filepath.Join(dir, unpackedMarker))
+		return err == nil && strings.HasPrefix(string(marker), digest), nil
 	})
-}
-
-func describeFile(info fs.FileInfo) string { return fmt.Sprint(info.Size(), info.ModTime().UnixNano()) }
-
-func writeIndex(projectDir string) error {
-	index := map[string]string{}
-	err := addTree(nil, "", filepath.Join(projectDir, bundle.FilesFolder), func(name string, info fs.FileInfo) bool {
-		index[strings.ToValidUTF8(name, "?")] = describeFile(info)
-		return false
-	})
-	text, jsonErr := json.Marshal(index)
-	if err = errors.Join(err, jsonErr); err != nil {
-		return err
-	}
-	return atomicfile.WriteBytes(filepath.Join(projectDir, indexFile), text)
 }
 
 // addSavedFiles adds the files that trainers have written or changed in their project. A launch of
 // release 0.5.0 has no index, so all its files count.
 func addSavedFiles(files map[string]string, owner, projectDir string, isPrivate bool) error {
-	var index map[string]string
-	if text, err := os.ReadFile(filepath.Join(projectDir, indexFile)); err != nil || json.Unmarshal(text, &index) != nil {
-		index = nil
-	}
+	index := readIndex(projectDir)
 	prefix := path.Join(savedFilesFolder, owner)
 	return addTree(files, prefix, filepath.Join(projectDir, bundle.FilesFolder), func(name string, info fs.FileInfo) bool {
-		isSaved := index[name] != describeFile(info) && !strings.Contains(name, "__pycache__")
+		isSaved := index[path.Join(bundle.FilesFolder, name)].Stamp != stampFile(info) && !strings.Contains(name, "__pycache__")
 		if isSaved && isPrivate && index != nil {
 			files[prefix+withheldSuffix] = os.DevNull
 		}
