@@ -45,8 +45,8 @@ func (t *PhaseTimes) Add(o PhaseTimes, weight float64) {
 	}
 }
 
-// move charges up to the given seconds of one phase to another.
-func (t *PhaseTimes) move(from, to Phase, seconds float64) {
+// moveSeconds charges up to the given seconds of one phase to another.
+func (t *PhaseTimes) moveSeconds(from, to Phase, seconds float64) {
 	seconds = min(seconds, t[from])
 	t[from], t[to] = t[from]-seconds, t[to]+seconds
 }
@@ -153,10 +153,10 @@ func (r *Analysis) phaseDurations(u *record.UpdateRow) (t PhaseTimes) {
 		t[p], now = at-now-lost, at
 		t[Leader] += lost
 	}
-	t.move(Compute, Evaluation, u.EvaluationSeconds)
-	t.move(Compute, Process, u.ProcessSeconds)
-	t.move(Queue, Function, u.FunctionSeconds)
-	t.move(Log, Function, u.FunctionSeconds-t[Function])
+	t.moveSeconds(Compute, Evaluation, u.EvaluationSeconds)
+	t.moveSeconds(Compute, Process, u.ProcessSeconds)
+	t.moveSeconds(Queue, Function, u.FunctionSeconds)
+	t.moveSeconds(Log, Function, u.FunctionSeconds-t[Function])
 	return t
 }
 

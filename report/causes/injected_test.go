@@ -19,13 +19,8 @@ func TestInjectedDelaysAreChargedToTheirPhase(t *testing.T) {
 			fmt.Sprintf("clients={count: %d, concurrency: 0}", 1+r.IntN(30)),
 			"clients.speed={kind: fixed, median: 1s}", "aggregate.kind=fedavg", "stop.versions=10",
 		}
-		before := simulated(t, base...).SecondsPerVersion()
-		for phase, set := range map[Phase]string{
-			Compute: fmt.Sprintf("clients.speed.median=%.3fs", 1+delay),
-			Upload:  "clients.link.up=" + rate, Download: "clients.link.down=" + rate,
-			Window: fmt.Sprintf("aggregate={kind: fedfix, window: %.3fs}", 1+delay),
-		} {
-			after := simulated(t, append(base, set)...).SecondsPerVersion()
+		check := func(phase Phase, base []string, set string) {
+			before, after := simulated(t, base...).SecondsPerVersion(), simulated(t, append(base, set)...).SecondsPerVersion()
 			after[phase] -= delay
 			for p := range after {
 				if worst = max(worst, math.Abs(after[p]-before[p])/delay); worst > 0.15 {
@@ -34,6 +29,19 @@ func TestInjectedDelaysAreChargedToTheirPhase(t *testing.T) {
 			}
 			cells++
 		}
+		for phase, set := range map[Phase]string{
+			Compute: fmt.Sprintf("clients.speed.median=%.3fs", 1+delay),
+			Upload:  "clients.link.up=" + rate, Download: "clients.link.down=" + rate,
+			Window: fmt.Sprintf("aggregate={kind: fedfix, window: %.3fs}", 1+delay),
+		} {
+			check(phase, base, set)
+		}
+		// With half as many places as a version has updates, the second half waits for the first.
+		half := 1 + r.IntN(15)
+		check(Queue, []string{
+			fmt.Sprintf("clients={count: %d, concurrency: %[1]d, speed: {kind: fixed, median: %.3fs}}", 2*half, delay),
+			fmt.Sprintf("aggregate={kind: fedbuff, size: %d}", 2*half), "stop.versions=10",
+		}, fmt.Sprint("clients.concurrency=", half))
 	}
 	t.Logf("%d cells; the largest error is %.1f%% of the delay", cells, 100*worst)
 }
