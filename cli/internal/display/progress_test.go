@@ -3,7 +3,10 @@ package display
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"weir/config"
 	"weir/coordinator/web"
 )
 
@@ -34,4 +37,17 @@ func TestProgressShowsOnlyMeasuredMetrics(t *testing.T) {
 	if got != "  residual 0.5" {
 		t.Errorf("a trainer with only a residual: %q", got)
 	}
+}
+
+func TestOnlyALongRunLogsItsProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		p := NewProgress(&out, config.Config{Name: "run"}, false)
+		for _, want := range []string{"", "run: 50%  text\n"} {
+			time.Sleep(2 * time.Second)
+			if p.Update(0.5, func() string { return "text" }); out.String() != want {
+				t.Errorf("the log is %q, want %q", out.String(), want)
+			}
+		}
+	})
 }
