@@ -29,7 +29,7 @@ func TestDocumentedMemoryBounds(t *testing.T) {
 		{"docs/memory.md", `(\S+)\sMB\sfor\stop-k`, topK, 25e6},
 		{"docs/memory.md", `default config[^.]* (\S+) MB`, "", 25e6},
 		{"docs/benchmarks.md", `billion parameters[^.]* (\S+) MB`, diLoCo, 1e9},
-		{"README.md", `\[up to (\S+) MB\]`, diLoCo, 1e9},
+		{"README.md", `\[about (\S+) GB\]`, diLoCo, 1e9},
 	} {
 		path := filepath.Join(t.TempDir(), "run.yaml")
 		write(t, path, c.config+"stop: {versions: 1}\n")
@@ -42,8 +42,11 @@ func TestDocumentedMemoryBounds(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := fmt.Sprint(coordinator.MaxMemoryBytes(run, c.parameters) / 1e6)
+		if strings.Contains(c.pattern, "GB") {
+			want = fmt.Sprintf("%.0f", float64(coordinator.MaxMemoryBytes(run, c.parameters))/1e9)
+		}
 		if m := regexp.MustCompile(c.pattern).FindStringSubmatch(string(page)); m == nil || strings.ReplaceAll(m[1], ",", "") != want {
-			t.Errorf("%s has %q for %s, and the bound is %s MB", c.page, m, c.pattern, want)
+			t.Errorf("%s has %q for %s, and the bound is %s", c.page, m, c.pattern, want)
 		}
 	}
 }

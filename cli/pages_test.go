@@ -61,6 +61,7 @@ var others = []other{
 var forms = []form{
 	{"README", `go run \./cmd/weir (.*)`, `go install ./cmd/weir; weir $1`},
 	{"README", `weir sweep quickstart .*`, `$0 --seeds 1 --set stop.time=5s`},
+	{"README", `weir sim train-thin-links\.yaml`, `$0 --set stop.versions=2 --set 'problem={kind: learn}'`}, // docs/thin-links has torch
 	{"README", `weir up pipeline`, `$0 --set stop.versions=10`},
 	{"", `go build -o weir .*`, `go build -o "$$PWD/weir" ./cmd/weir`},
 	{"", `(\./weir bench trainer) .*`, `$1 --no-torch --n 1000000`},
