@@ -241,6 +241,14 @@ func (s *swarmLab) checkRecords() error {
 		return fmt.Errorf("record: %w", err)
 	}
 	s.outcomes = append(s.outcomes, "stopped by "+r.Summary.StoppedBy)
+	if n := s.findStatus(ids[0]); n != nil {
+		n.mu.Lock()
+		logged := n.stateLocked().SummaryWithSites(nil).Clocks
+		n.mu.Unlock()
+		if !slices.Equal(logged, r.Summary.Clocks) {
+			return fmt.Errorf("final: the record has the clocks %v, and the log has gone on to %v", r.Summary.Clocks, logged)
+		}
+	}
 	if s.plan.Records && !s.hasWiped && r.Summary.Versions > 0 {
 		if replayed, err := replay.Run(s.t.Context(), s.cfg, s.logs(), nil); err != nil || replayed.Digest != r.Summary.ModelDigest {
 			return fmt.Errorf("replay: %+v, %w", replayed, err)
