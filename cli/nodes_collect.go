@@ -61,6 +61,7 @@ func (c *nodesCollectCmd) Run(term console.Terminal) error {
 	if loaded, err = local.WriteReport(c.Dir); err != nil {
 		return err
 	}
+	printRecordedDescription(term.Err, &loaded.Summary)
 	for _, warning := range loaded.Summary.Warnings {
 		fmt.Fprintln(term.Err, "warning: "+display.ReplaceUnprintable(warning))
 	}
