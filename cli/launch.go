@@ -260,7 +260,9 @@ func (c *launchRunFlags) planRun(
 }
 
 func packLaunchedRun(file string, cfg config.Config, s launch.Spec) (launch.Project, error) {
-	return launch.PackRun(file, cfg, s, func(root, path string) bool { return isKeyOrResult(root, path) || s.HasOwnData && isTableFile(path) })
+	return launch.PackRun(file, cfg, s, func(root, path string) bool {
+		return isKeyOrResult(root, path) || s.HasOwnData && isTableFile(path)
+	})
 }
 
 // describeLaunchedRun prints what weir sim says of a config before it trains.

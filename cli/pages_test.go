@@ -47,7 +47,6 @@ var others = []other{
 	},
 	{`weir sim sites\.yaml`, "test_multi_gpu_page", "in the full tier"},
 	{`sbatch .*`, "test_two_requeues_change_nothing", "in the full tier, without GPUs"},
-	{`weir sim digits\.yaml`, "test_agrees_on_the_solution", "with a whole trainer"},
 	{`(sudo |systemctl |tar .* /var/lib/weir/).*`, "scripts/testdata/systemd.sh", "on a machine of its own"},
 	{`.*kubectl .*|weir launch .*`, "scripts/testdata/kubernetes.sh", "in the step kubernetes, with smaller configs"},
 	{`python data\.py .*|weir sim cifar10\.yaml|python plain\.py .*`, "test_same_model_as_plain_torch", "with random images"},

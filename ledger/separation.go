@@ -2,8 +2,8 @@ package ledger
 
 import (
 	"weir/aggregate"
-	"weir/internal/wire"
 	"weir/internal/semantics"
+	"weir/internal/wire"
 )
 
 // With aggregate.separation b, a client whose update is in version v rests until version v+b-1

@@ -119,7 +119,8 @@ func TestAnUpdateAppliesOnlyTheUsersEdits(t *testing.T) {
 	err = errors.Join(err, os.Remove(root+"/old.py"))
 	send()
 	for name, want := range map[string]string{
-		"files/train.py": "code", "files/new.py": "code", "files/old.py": "", "files/best.pt": "trained", "config.yaml": string(firstConfig),
+		"files/train.py": "code", "files/new.py": "code", "files/old.py": "", "files/best.pt": "trained",
+		"config.yaml": string(firstConfig),
 	} {
 		if got, _ := os.ReadFile(filepath.Join(there, name)); string(got) != want {
 			t.Errorf("%s has %q, want %q", name, got, want)

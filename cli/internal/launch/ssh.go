@@ -179,7 +179,8 @@ func (s *sshBackend) Observe(ctx context.Context) (State, error) {
 	hasEnded, isIdle := in.findOutcome() != "", len(in.selectProcesses(isAlive)) == 0
 	isEnding := in.findInPhases(phaseSaving, phaseFinished) != nil
 	isStuck := !hasEnded && !isEnding && (in.countAlive(workerRole) == 0 || in.countAlive(nodeRole) <= s.Nodes/2)
-	lingerTime, stuckTime := s.lingering.measureDuration(hasEnded && in.findInPhases(phaseSaving) == nil), s.stuck.measureDuration(isStuck || isIdle)
+	lingerTime := s.lingering.measureDuration(hasEnded && in.findInPhases(phaseSaving) == nil)
+	stuckTime := s.stuck.measureDuration(isStuck || isIdle)
 	switch failure := in.findInPhases(phaseFailed); {
 	case hasEnded && (isIdle || lingerTime > lingerTimeout):
 		if state.Stage = Finished; failure != nil && !in.hasRunFailed() { // the record says why a run has failed
