@@ -154,7 +154,7 @@ func (n *node[T]) newHeartbeatLocked(term uint64) protocol.Beat {
 
 // minSilentNodeTimeout is how long a node may leave the leader's heartbeats unanswered before workers
 // avoid it. A mistake only moves load to the other nodes.
-const minSilentNodeTimeout = 300 * time.Millisecond
+const minSilentNodeTimeout = 400 * time.Millisecond
 
 // listSilentNodes returns protocol.Beat.SilentNodes.
 func (n *node[T]) listSilentNodes() string {

@@ -52,6 +52,9 @@
 //
 // # Elections
 //
+// A silent leader may only be slow, so it keeps its role for at least 1.5 s. A leader that is known to
+// be gone is replaced at once (crashes.go), and a start does not wait for the timeout (pacemaker.go).
+//
 // Heartbeats need no disk write, so the heartbeat timeout follows the round-trip times. The
 // election timeout also grows with the slowest disk, since votes must be synced (timeouts.go).
 // Scaling both with the disks would only delay the detection of a dead leader. A candidate requests
@@ -77,5 +80,6 @@
 // # Messages
 //
 // New entries are sent as raw bytes on dedicated connections (pipeline.go). All other RPCs use the
-// library's transport, to avoid reimplementing it.
+// library's transport, to avoid reimplementing it. A follower that is behind gets its entries as one
+// stream, with timeouts that grow with their bytes (catchup.go).
 package quorum

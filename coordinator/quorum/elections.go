@@ -32,17 +32,18 @@ type electionFilter struct {
 	onError         func(error)                              // is called with the error of checkSnapshot
 	disk            *diskStore                               // stores this node's votes; nil for in-memory storage
 	raft            atomic.Pointer[raft.Raft]                // nil until raft has started
-	rivalCandidates *rivalTracker
+	membership      *membership
+	closing         <-chan struct{} // closed before raft shuts down
 	tieBreaker      tieBreaker
+	preVotes        sync.Map      // by server: the request of this node's newest campaign
 	leaderCommitted atomic.Uint64 // the highest commit index that a leader has announced
-	lastAnswers     sync.Map      // by node: the time of its last answer to this node as leader
 }
 
 // newestLogGracePeriod is how long only the node with the newest log may be elected: enough time to
 // read the log, apply it, and hold an election.
 const newestLogGracePeriod = 10 * time.Second
 
-func newElectionFilter(m *membership, heartbeat time.Duration, onError func(error)) *electionFilter {
+func newElectionFilter(m *membership, heartbeat time.Duration, closing <-chan struct{}, onError func(error)) *electionFilter {
 	e := &electionFilter{
 		Network:                m.cfg.Network,
 		localAddr:              serverAddress(m.self.Server, m.ownAddress()),
@@ -54,7 +55,8 @@ func newElectionFilter(m *membership, heartbeat time.Duration, onError func(erro
 		checkSnapshot:          m.checkSnapshot,
 		onError:                onError,
 		disk:                   m.storage.disk,
-		rivalCandidates:        newRivalTracker(heartbeat),
+		membership:             m,
+		closing:                closing,
 		tieBreaker: tieBreaker{
 			server: raft.ServerID(m.self.Server), requestTTL: heartbeat, sentRequests: map[raft.ServerID]preVoteRecord{},
 		},
@@ -91,11 +93,11 @@ func (e *electionFilter) forwardRPCs() {
 				}
 			case *raft.RequestPreVoteRequest:
 				end := logPosition{c.LastLogTerm, c.LastLogIndex}
-				e.rivalCandidates.observeCandidate(raft.ServerID(c.ID), end)
 				if e.isLogTooShort(c.LastLogTerm, c.LastLogIndex) || e.tieBreaker.hasPriority(raft.ServerID(c.ID), end) {
 					rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: c.RPCHeader, Term: c.Term}, nil)
 					continue
 				}
+				e.tieBreaker.recordRival(end)
 			case *raft.InstallSnapshotRequest:
 				if err := e.checkSnapshot(c); err != nil {
 					e.onError(err)
@@ -147,15 +149,19 @@ func (e *electionFilter) isLogTooShort(term, index uint64) bool {
 	return end.isBefore(e.minCandidateLogEnd) || end.isBefore(e.newestPeerLog) && time.Now().Before(e.newestLogGraceDeadline)
 }
 
-// AppendEntries sends entries or a heartbeat, and notes when the node has answered.
-func (e *electionFilter) AppendEntries(id raft.ServerID, at raft.ServerAddress, c *raft.AppendEntriesRequest,
-	r *raft.AppendEntriesResponse,
-) error {
-	err := e.Network.AppendEntries(id, at, c, r)
-	if err == nil {
-		e.lastAnswers.Store(nodeNameFromServerID(id), time.Now())
+// mayCampaign reports whether this node, with a log that ends at end, could serve as leader.
+func (e *electionFilter) mayCampaign(end logPosition) bool {
+	return !e.isLogTooShort(end.Term, end.Index) && (e.disk == nil || e.disk.writeLatency.oldestPendingAge() < diskStallThreshold)
+}
+
+// pause sleeps, and returns false if the server closes meanwhile.
+func (e *electionFilter) pause(d time.Duration) bool {
+	select {
+	case <-e.closing:
+		return false
+	case <-time.After(d):
+		return true
 	}
-	return err
 }
 
 // RequestVote requests a vote, unless this node's log is too short.
@@ -173,27 +179,32 @@ func (e *electionFilter) RequestVote(id raft.ServerID, at raft.ServerAddress, c 
 }
 
 // RequestPreVote asks whether a node would vote for this node. It returns a refusal without asking
-// if this node's log is too short or its disk is stalled.
+// if this node's log is too short or its disk is stalled. It repeats a request that fails or is refused:
+// the node may be about to start or to miss the leader, and raft would wait for the election timeout.
 func (e *electionFilter) RequestPreVote(id raft.ServerID, at raft.ServerAddress, c *raft.RequestPreVoteRequest,
 	r *raft.RequestPreVoteResponse,
-) error {
-	if e.isLogTooShort(c.LastLogTerm, c.LastLogIndex) || e.disk != nil && e.disk.writeLatency.oldestPendingAge() >= diskStallThreshold {
-		r.Term = c.Term
-		return nil
+) (err error) {
+	end, own := logPosition{c.LastLogTerm, c.LastLogIndex}, e.raft.Load()
+	e.preVotes.Store(id, c)
+	isCurrent := func() bool {
+		newest, _ := e.preVotes.Load(id)
+		return newest == c && own != nil && own.State() == raft.Candidate && own.CurrentTerm() < c.Term
 	}
-	end := logPosition{c.LastLogTerm, c.LastLogIndex}
-	ask := func() error {
-		e.tieBreaker.recordRequest(id, end)
-		err := e.Network.RequestPreVote(id, at, c, r)
-		if err != nil || !r.Granted {
+	for r.Term = c.Term; ; {
+		if wait := time.Until(e.tieBreaker.findRivalTime(end).Add(e.membership.estimateElectionTime())); wait > 0 &&
+			(!e.pause(wait) || !isCurrent()) {
+			return err
+		}
+		if e.mayCampaign(end) {
+			e.tieBreaker.recordRequest(id, end)
+			if err = e.Network.RequestPreVote(id, at, c, r); err == nil && r.Granted {
+				return nil
+			}
 			e.tieBreaker.forgetRequest(id)
 		}
-		return err
+		// Raft must see a newer term before its election timeout, or it never catches up.
+		if r.Term > c.Term || !e.pause(pacemakerInterval) || !isCurrent() {
+			return err
+		}
 	}
-	err := ask()
-	newer := r.Term > c.Term // raft must see a newer term before its election timeout, or it never catches up
-	if err == nil && !r.Granted && !newer && e.rivalCandidates.awaitWeakerCandidate(id, end) {
-		return ask()
-	}
-	return err
 }

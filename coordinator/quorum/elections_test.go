@@ -12,7 +12,7 @@ import (
 // alone starts raft on a node of a network, with a log that continues with later entries.
 func alone(t *testing.T, node *MemoryEndpoint, members []raft.Server, later ...*raft.Log) (*raft.Raft, *raft.InmemStore) {
 	t.Helper()
-	e := &electionFilter{Network: node, rpcs: make(chan raft.RPC), stop: make(chan struct{}), rivalCandidates: newRivalTracker(0)}
+	e := &electionFilter{Network: node, rpcs: make(chan raft.RPC), stop: make(chan struct{}), membership: &membership{}}
 	go e.forwardRPCs()
 	logs, votes, snapshots := raft.NewInmemStore(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 	c := raft.DefaultConfig()
@@ -100,7 +100,7 @@ func (ahead) RequestPreVote(_ raft.ServerID, _ raft.ServerAddress, _ *raft.Reque
 func TestCandidateHearsOfLaterTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &electionFilter{
-			Network: ahead{}, rivalCandidates: newRivalTracker(time.Second),
+			Network: ahead{}, membership: &membership{},
 			tieBreaker: tieBreaker{sentRequests: map[raft.ServerID]preVoteRecord{}},
 		}
 		began := time.Now()

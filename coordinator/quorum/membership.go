@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -34,6 +35,10 @@ type membership struct {
 	cfg     *Config
 	log     *zap.Logger
 	storage storage
+
+	followers   followerTable
+	hangUps     chan struct{} // wakes the crashDetector
+	slowestSync atomic.Int64  // sync latency of the cluster's slowest disk, in nanoseconds
 
 	mu            sync.Mutex
 	self          identity
@@ -69,7 +74,7 @@ var errShuttingDown = errors.New("the node is shutting down")
 func newMembership(cfg *Config, s storage) (*membership, error) {
 	m := &membership{
 		cfg: cfg, log: cfg.Log, storage: s, joinRequests: map[string]joinRequest{}, invitedNodes: map[string]bool{},
-		peers: map[string]peerInfo{}, addresses: map[string]peerAddresses{},
+		peers: map[string]peerInfo{}, addresses: map[string]peerAddresses{}, hangUps: make(chan struct{}, 1),
 	}
 	var err error
 	if m.hasLog, err = raft.HasExistingState(s.log, s.stable, s.snapshots); err != nil {
@@ -267,14 +272,12 @@ func (m *membership) ownAddress() string {
 	return m.memberAtAddress(raft.ServerAddress(m.cfg.Node)).Raft
 }
 
-// pollTimeout limits how long pollNodes waits for replies.
+// pollTimeout limits how long a poll waits for a node, apart from the round trips to it.
 const pollTimeout = time.Second
 
 // pollNodes asks nodes for their state concurrently, and returns the replies by node. A non-empty
 // joinAddr also asks them to admit this server at that address.
 func (m *membership) pollNodes(ctx context.Context, nodes []Member, joinAddr string) map[string]handshakeReply {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
 	answers := make([]*handshakeReply, len(nodes))
 	var wg sync.WaitGroup
 	for i, o := range nodes {

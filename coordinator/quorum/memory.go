@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -15,6 +17,7 @@ type MemoryNetwork struct {
 	mu        sync.Mutex
 	endpoints map[string]*MemoryEndpoint // the newest endpoint of each node
 	delay     func()
+	latency   atomic.Int64 // of each RPC, in nanoseconds
 }
 
 // MemoryEndpoint is a node's endpoint in an in-memory network. Raft's in-memory transport addresses
@@ -23,6 +26,7 @@ type MemoryEndpoint struct {
 	*raft.InmemTransport
 	network          *MemoryNetwork
 	name             string
+	isClosed         bool
 	reachableNodes   map[string]bool // whether each other node is reachable from this endpoint
 	membership       *membership     // nil until setMembership
 	heartbeatHandler func(raft.RPC)  // fast path for heartbeats, which bypasses RPCs that wait for the disk
@@ -51,6 +55,24 @@ func (n *MemoryNetwork) SetDelay(wait func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delay = wait
+}
+
+// SetLatency delays heartbeats, entries and votes by a round trip.
+func (n *MemoryNetwork) SetLatency(roundTrip time.Duration) { n.latency.Store(int64(roundTrip)) }
+
+func (n *MemoryNetwork) awaitLatency() { time.Sleep(time.Duration(n.latency.Load())) }
+
+// Close ends the endpoint as the end of a process would: the other nodes notice, and their polls are refused.
+func (e *MemoryEndpoint) Close() error {
+	e.network.mu.Lock()
+	e.isClosed = true
+	for _, o := range e.network.endpoints {
+		if o.membership != nil {
+			o.membership.reportHangUp()
+		}
+	}
+	e.network.mu.Unlock()
+	return e.InmemTransport.Close()
 }
 
 // IsLeader reports whether a node is the leader, as confirmed by a majority.
@@ -97,7 +119,11 @@ func (e *MemoryEndpoint) exchange(_ context.Context, to Member, c handshakeReque
 	e.network.mu.Lock()
 	o, delay := e.network.endpoints[to.Raft], e.network.delay
 	reachable := e.reachableNodes[to.Raft] && o != nil && o.membership != nil
+	isRefused := o != nil && o.isClosed
 	e.network.mu.Unlock()
+	if isRefused {
+		return handshakeReply{}, syscall.ECONNREFUSED
+	}
 	if !reachable {
 		return handshakeReply{}, errUnreachable
 	}
@@ -116,6 +142,7 @@ func (e *MemoryEndpoint) exchange(_ context.Context, to Member, c handshakeReque
 // resolve returns the server's current address, or an unreachable address if another server has
 // replaced it.
 func (e *MemoryEndpoint) resolve(a raft.ServerAddress) raft.ServerAddress {
+	e.network.awaitLatency()
 	server, _ := splitAddress(a)
 	to := e.membership.memberAtAddress(a)
 	r, err := e.exchange(context.Background(), to, e.membership.newHandshake(server))
@@ -127,7 +154,18 @@ func (e *MemoryEndpoint) resolve(a raft.ServerAddress) raft.ServerAddress {
 
 // AppendEntriesPipeline opens a pipeline that replicates new entries to a server.
 func (e *MemoryEndpoint) AppendEntriesPipeline(id raft.ServerID, a raft.ServerAddress) (raft.AppendPipeline, error) {
-	return e.InmemTransport.AppendEntriesPipeline(id, e.resolve(a))
+	p, err := e.InmemTransport.AppendEntriesPipeline(id, e.resolve(a))
+	return delayedPipeline{p, e.network}, err
+}
+
+type delayedPipeline struct {
+	raft.AppendPipeline
+	network *MemoryNetwork
+}
+
+func (p delayedPipeline) AppendEntries(c *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	p.network.awaitLatency()
+	return p.AppendPipeline.AppendEntries(c, r)
 }
 
 // AppendEntries sends entries or a heartbeat.
@@ -141,8 +179,8 @@ func (e *MemoryEndpoint) AppendEntries(
 		handler = o.heartbeatHandler
 	}
 	e.network.mu.Unlock()
-	if handler == nil || c.PrevLogEntry != 0 || len(c.Entries) != 0 || c.LeaderCommitIndex != 0 {
-		return e.InmemTransport.AppendEntries(id, to, c, r)
+	if handler == nil || !isHeartbeat(c) {
+		return e.InmemTransport.AppendEntries(id, to, new(*c), r) // after a timeout, the follower may still read it
 	}
 	return sendHeartbeat(handler, c, r)
 }

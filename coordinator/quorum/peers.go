@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -18,7 +19,8 @@ import (
 // TCPNetwork is the Network that connects nodes over TCP.
 type TCPNetwork struct {
 	*raft.NetworkTransport
-	stream *streamLayer
+	stream     *streamLayer
+	entryConns entryConnPool
 }
 
 // peerTimeout is the timeout of an RPC between nodes.
@@ -46,9 +48,10 @@ func ListenTCP(bind string, t *tls.Config, log *zap.Logger) (*TCPNetwork, error)
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: s, MaxPool: maxIdleConns, Timeout: peerTimeout, Logger: newRaftLogger(log),
 		}),
-		stream: s,
+		stream: s, entryConns: entryConnPool{stream: s},
 	}
-	go s.forwardRPCs(p.NetworkTransport.Consumer()) // until the listener is closed
+	p.TimeoutScale = minBytesPerSecond * int(peerTimeout/time.Second) // bytes of a snapshot for each peerTimeout
+	go s.forwardRPCs(p.NetworkTransport.Consumer())                   // until the listener is closed
 	return p, nil
 }
 
@@ -56,12 +59,27 @@ func ListenTCP(bind string, t *tls.Config, log *zap.Logger) (*TCPNetwork, error)
 func (p *TCPNetwork) Consumer() <-chan raft.RPC { return p.stream.rpcs }
 
 // AppendEntriesPipeline opens a pipeline that replicates new entries to a follower.
-func (p *TCPNetwork) AppendEntriesPipeline(_ raft.ServerID, at raft.ServerAddress) (raft.AppendPipeline, error) {
-	conn, err := p.stream.dial(at, peerTimeout, true)
+func (p *TCPNetwork) AppendEntriesPipeline(id raft.ServerID, at raft.ServerAddress) (raft.AppendPipeline, error) {
+	conn, err := p.entryConns.takeConn(id, at)
 	if err != nil {
 		return nil, err
 	}
-	return newPipeline(conn), nil
+	return newPipeline(conn, p.stream.membership.storage.log), nil
+}
+
+// AppendEntries sends a heartbeat, or entries to a follower that has no pipeline yet.
+func (p *TCPNetwork) AppendEntries(id raft.ServerID, at raft.ServerAddress, c *raft.AppendEntriesRequest,
+	r *raft.AppendEntriesResponse,
+) error {
+	if isHeartbeat(c) {
+		return retryOnStaleConn(func() error { return p.NetworkTransport.AppendEntries(id, at, c, r) })
+	}
+	conn, err := p.entryConns.takeConn(id, at)
+	if err != nil {
+		return err
+	}
+	defer p.entryConns.returnConn(at, conn)
+	return sendBacklog(conn, p.stream.membership.storage.log, c, r)
 }
 
 func (p *TCPNetwork) setMembership(m *membership) {
@@ -159,6 +177,7 @@ func (s *streamLayer) handleConn(conn net.Conn) {
 	conn = withRevocationCheck(conn, s.tls)
 	if c.Entries {
 		s.servePipeline(conn)
+		s.membership.reportHangUp()
 		return
 	}
 	select {
@@ -231,6 +250,36 @@ func (s *streamLayer) dial(address raft.ServerAddress, timeout time.Duration, fo
 	return conn, err
 }
 
+// openConn dials an address, and sets the deadline for the handshake. A poll gives up early on a node that is
+// down or hangs, but allows a distant node the round trips of TLS and the handshake.
+func (s *streamLayer) openConn(ctx context.Context, address string, isPoll bool) (net.Conn, error) {
+	var dialer net.Dialer
+	if isPoll {
+		dialer.Timeout = pollTimeout
+	}
+	began := time.Now()
+	conn, err := dialer.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	deadline, _ := ctx.Deadline()
+	if isPoll {
+		deadline = began.Add(pollTimeout + 4*time.Since(began))
+	}
+	if err = conn.SetDeadline(deadline); err == nil && s.tls != nil {
+		config := s.tls.Clone()
+		host, _, _ := net.SplitHostPort(address) //nolint:errcheck // the address has been dialled
+		config.ServerName = cmp.Or(config.ServerName, host)
+		secure := tls.Client(conn, config)
+		conn, err = secure, secure.HandshakeContext(ctx)
+	}
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
 // connect dials a node and performs the handshake.
 func (s *streamLayer) connect(ctx context.Context, to Member, c *handshakeRequest) (conn net.Conn, r handshakeReply, err error) {
 	to.Raft = s.membership.dialAddress(to)
@@ -239,21 +288,13 @@ func (s *streamLayer) connect(ctx context.Context, to Member, c *handshakeReques
 			s.membership.handleDialFailure(to.ID, to.Raft)
 		}
 	}()
-	if s.tls == nil {
-		conn, err = new(net.Dialer).DialContext(ctx, "tcp", to.Raft)
-	} else {
-		conn, err = (&tls.Dialer{Config: s.tls}).DialContext(ctx, "tcp", to.Raft)
-	}
-	if err != nil {
+	if conn, err = s.openConn(ctx, to.Raft, c.Ask && len(c.Request) == 0); err != nil {
 		return nil, r, err
 	}
-	if until, ok := ctx.Deadline(); ok {
-		err = conn.SetDeadline(until)
-	}
+	opened := conn
+	defer context.AfterFunc(ctx, func() { opened.Close() })()
 	sent := time.Now()
-	if err == nil {
-		err = writeHandshake(conn, c)
-	}
+	err = writeHandshake(conn, c)
 	if err == nil {
 		err = readHandshake(conn, &r)
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -183,16 +184,49 @@ func decodeResponse(b *[responseBytes]byte, r *raft.AppendEntriesResponse) {
 	r.Success, r.NoRetryBackoff = b[16]&flagSuccess != 0, b[16]&flagNoRetryBackoff != 0
 }
 
+// readResponse reads the answer to the oldest unanswered request.
+func readResponse(conn net.Conn, request *raft.AppendEntriesRequest, into *raft.AppendEntriesResponse) error {
+	if err := conn.SetReadDeadline(time.Now().Add(findRequestTimeout(request))); err != nil {
+		return err
+	}
+	var answer [responseBytes]byte
+	if _, err := io.ReadFull(conn, answer[:]); err != nil {
+		return err
+	}
+	decodeResponse(&answer, into)
+	return nil
+}
+
+// requestWriter writes requests. It copies only small payloads, which would each cost a TLS record and a packet.
+type requestWriter struct {
+	conn      net.Conn
+	headerBuf []byte
+	buffered  *bufio.Writer
+}
+
+func (w *requestWriter) writeRequest(request *raft.AppendEntriesRequest) error {
+	if w.buffered == nil {
+		w.buffered = bufio.NewWriterSize(w.conn, 16<<10)
+	}
+	w.headerBuf = appendRequestHeader(w.headerBuf[:0], request)
+	w.buffered.Write(w.headerBuf) //nolint:errcheck // Flush returns the error
+	for _, e := range request.Entries {
+		w.buffered.Write(e.Extensions) //nolint:errcheck // likewise
+		w.buffered.Write(e.Data)       //nolint:errcheck // likewise
+	}
+	return w.buffered.Flush()
+}
+
 // pipeline sends entries to a follower without waiting for the responses. It implements
 // raft.AppendPipeline.
 type pipeline struct {
-	conn         net.Conn
-	headerBuf    []byte
-	writeBuffers net.Buffers
-	inFlight     chan *appendFuture
-	completed    chan raft.AppendFuture
-	closed       chan struct{}
-	closeOnce    sync.Once // guards the closing of closed
+	requestWriter
+	log         raft.LogStore
+	pendingTime atomic.Int64 // sum of the timeouts of the unanswered requests
+	inFlight    chan *appendFuture
+	completed   chan raft.AppendFuture
+	closed      chan struct{}
+	closeOnce   sync.Once // guards the closing of closed
 }
 
 // appendFuture is a request in flight. The pipeline returns it to raft once it is answered.
@@ -207,13 +241,14 @@ func (a *appendFuture) Start() time.Time                      { return a.start }
 func (a *appendFuture) Request() *raft.AppendEntriesRequest   { return a.request }
 func (a *appendFuture) Response() *raft.AppendEntriesResponse { return a.response }
 
-func newPipeline(conn net.Conn) *pipeline {
+func newPipeline(conn net.Conn, log raft.LogStore) *pipeline {
 	// The sending and the receiving goroutine each hold one more request, hence the - 2.
 	p := &pipeline{
-		conn:      conn,
-		inFlight:  make(chan *appendFuture, maxInFlightRequests-2),
-		completed: make(chan raft.AppendFuture, maxInFlightRequests-2),
-		closed:    make(chan struct{}),
+		requestWriter: requestWriter{conn: conn},
+		log:           log,
+		inFlight:      make(chan *appendFuture, maxInFlightRequests-2),
+		completed:     make(chan raft.AppendFuture, maxInFlightRequests-2),
+		closed:        make(chan struct{}),
 	}
 	go p.readResponses() // until the pipeline is closed or the connection fails
 	return p
@@ -222,16 +257,13 @@ func newPipeline(conn net.Conn) *pipeline {
 // AppendEntries sends a request. After an error raft closes the pipeline and opens a new one.
 func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	a := &appendFuture{request, response, time.Now()}
-	if err := p.conn.SetWriteDeadline(a.start.Add(peerTimeout)); err != nil {
+	fillRequest(request, p.log)
+	// The write may wait behind the requests in flight, whose own timeouts close the connection.
+	timeout := findRequestTimeout(request)
+	if err := p.conn.SetWriteDeadline(a.start.Add(time.Duration(p.pendingTime.Add(int64(timeout))))); err != nil {
 		return nil, err
 	}
-	p.headerBuf = appendRequestHeader(p.headerBuf[:0], request)
-	pieces := append(p.writeBuffers[:0], p.headerBuf)
-	for _, e := range request.Entries {
-		pieces = append(pieces, e.Extensions, e.Data)
-	}
-	p.writeBuffers = pieces
-	if _, err := pieces.WriteTo(p.conn); err != nil {
+	if err := p.writeRequest(request); err != nil {
 		return nil, err
 	}
 	select {
@@ -245,17 +277,13 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *r
 // readResponses reads the responses in order. A connection error makes the next request fail.
 func (p *pipeline) readResponses() {
 	defer p.Close()
-	var answer [responseBytes]byte
 	for {
 		select {
 		case a := <-p.inFlight:
-			if p.conn.SetReadDeadline(time.Now().Add(peerTimeout)) != nil {
+			if readResponse(p.conn, a.request, a.response) != nil {
 				return
 			}
-			if _, err := io.ReadFull(p.conn, answer[:]); err != nil {
-				return
-			}
-			decodeResponse(&answer, a.response)
+			p.pendingTime.Add(-int64(findRequestTimeout(a.request)))
 			select {
 			case p.completed <- a:
 			case <-p.closed:

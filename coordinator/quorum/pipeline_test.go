@@ -41,7 +41,7 @@ func TestPipeline(t *testing.T) {
 	s := &streamLayer{rpcs: make(chan raft.RPC), closed: make(chan struct{}), loggedRefusals: map[string]bool{}, log: zap.NewNop()}
 	ended := make(chan struct{})
 	go func() { s.servePipeline(follower); close(ended) }()
-	p := newPipeline(leader)
+	p := newPipeline(leader, raft.NewInmemStore())
 	defer p.Close()
 	for i := range uint64(5) {
 		sent := request(3 * i)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"math"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -67,6 +68,13 @@ type Server struct {
 	pendingBarriers sync.WaitGroup     // counts the Barrier calls that raft has not answered yet
 	slowDiskLogged  bool               // the warning about a slow disk has been logged
 	hasDiscardedLog bool
+
+	firstHeartbeatTimeout time.Duration
+	reloadMu              sync.Mutex // serialises changes of raft's configuration
+	elections             electionHistory
+	commits               commitHistory
+	loops                 sync.WaitGroup // the pacemaker and the crash detector
+	stopLoops             func()         // nil until Start
 }
 
 // Open opens the storage of a node.
@@ -148,14 +156,16 @@ func (s *Server) Start(fsm raft.FSM) (err error) {
 	c.LocalID = raft.ServerID(s.membership.self.Server)
 	c.HeartbeatTimeout, c.LeaderLeaseTimeout, c.CommitTimeout = heartbeat, leaderLeaseTimeout(heartbeat), commitTimeout
 	c.ElectionTimeout = s.cfg.Timeouts.electionTimeout(heartbeat, s.storage.syncLatency())
-	c.MaxAppendEntries = 8 // 6 MiB of full batches
+	c.MaxAppendEntries = 8 // 6 MiB of full batches; catchup.go adds to small requests
 	c.BatchApplyCh = true
-	c.TrailingLogs = cmp.Or(s.cfg.Trailing, 256) // 64 MiB of large frames, at most 192 MiB
-	c.SnapshotThreshold = 1 << 62                // disables automatic snapshots: the caller decides when to take one
-	c.SnapshotInterval = 24 * time.Hour          // also disables automatic snapshots
+	c.TrailingLogs = s.countTrailingEntries()
+	c.SnapshotThreshold = 1 << 62       // disables automatic snapshots: the caller decides when to take one
+	c.SnapshotInterval = 24 * time.Hour // also disables automatic snapshots
 	c.Logger = newRaftLogger(s.cfg.Log)
 	c.NoLegacyTelemetry = true
-	s.electionFilter = newElectionFilter(s.membership, heartbeat, s.failOnLogError)
+	ctx, stop := context.WithCancel(context.Background())
+	s.firstHeartbeatTimeout, s.stopLoops = heartbeat, stop
+	s.electionFilter = newElectionFilter(s.membership, heartbeat, ctx.Done(), s.failOnLogError)
 	s.fsm = &trackingFSM{FSM: fsm, server: s}
 	r, err := raft.NewRaft(c, s.fsm, s.storage.log, s.storage.stable, s.storage.snapshots, s.electionFilter)
 	if err != nil {
@@ -172,8 +182,14 @@ func (s *Server) Start(fsm raft.FSM) (err error) {
 			return fmt.Errorf("coordinator: bootstrapping the raft cluster: %w", err)
 		}
 	}
+	crashes := &crashDetector{r, s.membership, s.electionFilter, &s.elections}
+	s.loops.Go(func() { crashes.runLoop(ctx) })
+	s.loops.Go(func() { s.runPacemaker(ctx) })
 	return s.membership.removeFolderID()
 }
+
+// countTrailingEntries returns how many entries stay before a snapshot: 64 MiB of large frames, at most 192 MiB.
+func (s *Server) countTrailingEntries() uint64 { return cmp.Or(s.cfg.Trailing, 256) }
 
 // trackingFSM wraps the caller's state machine to record the applied index and membership changes.
 type trackingFSM struct {
@@ -261,7 +277,14 @@ func (s *Server) Barrier() error {
 func (s *Server) VerifyLeadership() error { return s.raft.VerifyLeader().Error() }
 
 // Snapshot takes a snapshot, unless there are no new entries or the node is shutting down.
-func (s *Server) Snapshot() error {
+func (s *Server) Snapshot() error { return s.takeSnapshot(s.countTrailingEntries()) }
+
+// SnapshotKeepingLog takes a snapshot that only shortens a restart. A follower that is behind still gets
+// the entries that it lacks, which may be far smaller than a snapshot.
+func (s *Server) SnapshotKeepingLog() error { return s.takeSnapshot(math.MaxUint64) }
+
+func (s *Server) takeSnapshot(trailingEntries uint64) error {
+	s.reloadConfig(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailingEntries })
 	err := s.raft.Snapshot().Error()
 	if err == nil {
 		s.cfg.Log.Info("snapshot taken", zap.Uint64("index", s.raft.AppliedIndex()))
@@ -272,19 +295,13 @@ func (s *Server) Snapshot() error {
 	return err
 }
 
-// TransferLeadership transfers leadership to another server, if this server is the leader.
-func (s *Server) TransferLeadership() {
-	if !s.IsLeader() {
-		return
-	}
-	if err := s.raft.LeadershipTransfer().Error(); err != nil {
-		s.cfg.Log.Warn("leadership transfer failed", zap.Error(err))
-	}
-}
-
 // Close shuts down raft and closes its files.
 func (s *Server) Close() error {
 	s.membership.close()
+	if s.stopLoops != nil {
+		s.stopLoops()
+		s.loops.Wait()
+	}
 	var err error
 	if s.raft != nil {
 		s.pendingBarriers.Wait()

@@ -27,11 +27,10 @@ func TestLeadersDie(t *testing.T) {
 		var all []time.Duration
 		for range 5 {
 			dead := l.awaitLeader("")
-			l.partition(dead)
 			began := time.Now()
+			l.kill(dead)
 			l.awaitLeader(dead)
 			all = append(all, time.Since(began))
-			l.kill(dead)
 			said = append(said, l.commitWords(5)...)
 			l.start(dead)
 			l.awaitAgreement(said) // or there is no majority
@@ -78,7 +77,7 @@ func TestHandOver(t *testing.T) {
 		began := time.Now()
 		l.processes[old].server.TransferLeadership()
 		l.awaitLeader(old)
-		if took := time.Since(began); took > minHeartbeatTimeout {
+		if took := time.Since(began); took > minElectionTime {
 			t.Errorf("another node leads after %v", took)
 		}
 	})

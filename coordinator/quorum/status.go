@@ -77,9 +77,16 @@ func (s *Server) FindLeaderCommitIndex() uint64 {
 
 // FindLastAnswer returns when a node last answered this node's heartbeats, or zero if it never did.
 func (s *Server) FindLastAnswer(node string) time.Time {
-	stored, _ := s.electionFilter.lastAnswers.Load(node)
-	at, _ := stored.(time.Time)
-	return at
+	return s.membership.followers.find(node).answerTime
+}
+
+// IsInContact reports whether raft has heard from a node within the heartbeat timeout. Followers hear only their leader.
+func (s *Server) IsInContact(node string) bool {
+	heard := s.FindLastAnswer(node)
+	if _, leader := s.raft.LeaderWithID(); nodeNameFromServerID(leader) == node {
+		heard = s.raft.LastContact()
+	}
+	return time.Since(heard) < s.raft.ReloadableConfig().HeartbeatTimeout
 }
 
 // Members returns the current nodes: first the remaining initial members in their configured order,

@@ -16,12 +16,13 @@ type tieBreaker struct {
 
 	mu           sync.Mutex
 	sentRequests map[raft.ServerID]preVoteRecord
+	rival        preVoteRecord // the newest request of another candidate that this node has let pass
 }
 
-// preVoteRecord records a pre-vote request that this node has sent.
+// preVoteRecord records a pre-vote request of a candidate.
 type preVoteRecord struct {
 	sentTime time.Time
-	logEnd   logPosition // end of this node's log at that time
+	logEnd   logPosition // end of the candidate's log at that time
 }
 
 func (r *tieBreaker) recordRequest(other raft.ServerID, end logPosition) {
@@ -34,6 +35,22 @@ func (r *tieBreaker) forgetRequest(by raft.ServerID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.sentRequests, by)
+}
+
+func (r *tieBreaker) recordRival(end logPosition) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.rival = preVoteRecord{time.Now(), end}
+}
+
+// findRivalTime returns when a candidate last asked for whom a node with this log would vote, or zero.
+func (r *tieBreaker) findRivalTime(own logPosition) time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.rival.logEnd.isBefore(own) {
+		return time.Time{}
+	}
+	return r.rival.sentTime
 }
 
 // hasPriority reports whether this node is also a candidate and takes precedence over the other: it

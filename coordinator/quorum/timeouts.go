@@ -4,11 +4,12 @@ import (
 	"context"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 )
 
-// Timeouts are raft's timeouts. A zero value adapts to the measured network and disk latencies. On
-// a LAN with fast disks, failover takes about 0.3 s.
+// Timeouts are raft's timeouts. A zero value adapts to the measured network and disk latencies. They
+// apply to a silent leader; a dead process is replaced at once (crashes.go).
 type Timeouts struct {
 	Heartbeat time.Duration // a node that hears from no leader for this long becomes a candidate
 	// Election is how long a candidate waits for votes. Votes need a disk sync and heartbeats do
@@ -17,9 +18,10 @@ type Timeouts struct {
 }
 
 const (
-	minHeartbeatTimeout    = 150 * time.Millisecond
-	heartbeatTimeoutInRTTs = 5                     // heartbeat timeout, in multiples of the longest round-trip time
-	commitTimeout          = 10 * time.Millisecond // how long an idle leader waits before it sends the commit index
+	minHeartbeatTimeout    = 1500 * time.Millisecond // outlasts a full queue and TCP's retransmissions
+	minElectionTime        = 150 * time.Millisecond  // what an election may take on a LAN with fast disks
+	heartbeatTimeoutInRTTs = 5                       // heartbeat timeout, in multiples of the longest round-trip time
+	commitTimeout          = 10 * time.Millisecond   // how long an idle leader waits before it sends the commit index
 
 	electionTimeoutPerSyncLatency = 10                     // election timeout, in multiples of the slowest disk's p99 sync latency
 	maxElectionTimeout            = 30 * time.Second       // upper limit, however slow the disks are
@@ -36,8 +38,15 @@ func (t *Timeouts) heartbeatTimeout(maxRTT time.Duration) time.Duration {
 }
 
 // leaderLeaseTimeout returns how long a leader stays in office without contact with a majority.
-// Raft keeps the lease with which it starts, and rejects a shorter heartbeat timeout.
-func leaderLeaseTimeout(heartbeat time.Duration) time.Duration { return heartbeat * 2 / 3 }
+// Raft keeps the lease with which it starts, and rejects a shorter heartbeat timeout, even that of fireTimers.
+// Safety does not rest on the lease: only a majority commits.
+func leaderLeaseTimeout(heartbeat time.Duration) time.Duration { return heartbeat - time.Nanosecond }
+
+// estimateElectionTime returns the time within which a single candidate wins.
+func (m *membership) estimateElectionTime() time.Duration {
+	network := max(minElectionTime, heartbeatTimeoutInRTTs*m.maxClusterRTT())
+	return new(Timeouts).electionTimeout(network, time.Duration(m.slowestSync.Load()))
+}
 
 // electionTimeout returns the election timeout for the sync latency of the slowest disk.
 func (t *Timeouts) electionTimeout(heartbeat, syncLatency time.Duration) time.Duration {
@@ -86,18 +95,17 @@ func (s *Server) TuneTimeouts(ctx context.Context) (answers []PeerReply) {
 }
 
 // applyTimeouts updates raft's timeouts for the sync latency of the slowest disk, and returns the
-// election timeout. The heartbeat timeout never shrinks.
-func (s *Server) applyTimeouts(slowest time.Duration) time.Duration {
-	c := s.raft.ReloadableConfig()
-	heartbeat := max(c.HeartbeatTimeout, s.cfg.Timeouts.heartbeatTimeout(s.membership.maxClusterRTT()))
-	current, next := c.ElectionTimeout, s.cfg.Timeouts.electionTimeout(heartbeat, slowest)
-	if heartbeat == c.HeartbeatTimeout && next <= current && next > current/minTimeoutShrinkFactor {
-		return current
-	}
-	c.HeartbeatTimeout, c.ElectionTimeout = heartbeat, next
-	if err := s.raft.ReloadConfig(c); err != nil {
-		s.cfg.Log.Error("cannot change the election timeout", zap.Duration("to", next), zap.Error(err))
-		return current
-	}
-	return next
+// election timeout. The heartbeat timeout never falls below the first one, which has fixed the lease.
+func (s *Server) applyTimeouts(slowest time.Duration) (election time.Duration) {
+	s.membership.slowestSync.Store(int64(slowest))
+	heartbeat := max(s.firstHeartbeatTimeout, s.cfg.Timeouts.heartbeatTimeout(s.membership.maxClusterRTT()))
+	next := s.cfg.Timeouts.electionTimeout(heartbeat, slowest)
+	s.reloadConfig(func(c *raft.ReloadableConfig) {
+		hasShrunk := next <= c.ElectionTimeout/minTimeoutShrinkFactor || next == heartbeat
+		if heartbeat != c.HeartbeatTimeout || next > c.ElectionTimeout || hasShrunk {
+			c.HeartbeatTimeout, c.ElectionTimeout = heartbeat, next
+		}
+		election = c.ElectionTimeout
+	})
+	return election
 }

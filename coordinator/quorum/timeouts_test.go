@@ -8,7 +8,7 @@ import (
 // A node that answered slowly once was busy; one that always does is far away.
 func TestHeartbeatsFollowRoundTrips(t *testing.T) {
 	m := &membership{peers: map[string]peerInfo{}}
-	far, busy := 60*time.Millisecond, 400*time.Millisecond
+	far, busy := 600*time.Millisecond, 4000*time.Millisecond
 	heard := func(node string, took, longest time.Duration) time.Duration {
 		m.recordReply(node, &handshakeReply{rtt: took, Stands: nodeState{Trip: longest}})
 		return (&Timeouts{}).heartbeatTimeout(m.maxClusterRTT())

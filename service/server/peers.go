@@ -15,7 +15,7 @@ import (
 )
 
 // peerDetectionTimeout covers several of the attempts that a leader or a candidate makes to reach a
-// server: they are at most an election timeout apart.
+// server: they are at most 100 ms apart, or an election timeout in earlier releases.
 const peerDetectionTimeout = 1500 * time.Millisecond
 
 // DetectPeer listens briefly on the raft port of a server that has no identity yet, and returns the

@@ -138,6 +138,7 @@ func (s *server) runMaintenance(ctx context.Context) error {
 	tick := time.NewTicker(quorum.PollInterval)
 	defer tick.Stop()
 	removedRuns := map[uint64]bool{}
+	var troubles quorum.Troubles
 	for n := 0; ; n++ {
 		select {
 		case <-ctx.Done():
@@ -148,10 +149,23 @@ func (s *server) runMaintenance(ctx context.Context) error {
 			}
 		case <-tick.C:
 			s.quorum.TuneTimeouts(ctx)
+			troubles = s.logNewTroubles(troubles)
 			s.removeDeletedRuns(removedRuns)
 			s.syncBundles(ctx, n%ticksPerBundleCleanup == 0)
 		}
 	}
+}
+
+// logNewTroubles warns of the servers' troubles that are not known yet, and returns the current ones.
+func (s *server) logNewTroubles(known quorum.Troubles) quorum.Troubles {
+	now := s.quorum.FindTroubles()
+	if now.Elections != "" && known.Elections == "" {
+		s.Log.Warn(now.Elections)
+	}
+	if now.Lag != "" && known.Lag == "" {
+		s.Log.Warn(now.Lag)
+	}
+	return now
 }
 
 // currentState returns this server's replica of the service state.
