@@ -311,7 +311,7 @@ func (n *node[T]) serve(ctx context.Context) error {
 		wg.Go(func() { n.watchNameCollisions(inner) })
 	}
 	wg.Go(func() { n.serveDownloads(inner) })
-	wg.Go(func() { n.snapshots.runLoop(inner, n.quorum.Snapshot) })
+	wg.Go(func() { n.snapshots.runLoop(inner, n.quorum.Snapshot, n.quorum.SnapshotKeepingLog) })
 	wg.Go(func() { n.digester.runLoop(inner) })
 	wg.Go(func() { n.modelCopier.runLoop(inner) })
 	wg.Go(func() { n.runNoiseLoop(inner) })

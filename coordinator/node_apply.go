@@ -24,7 +24,7 @@ func (n *node[T]) Apply(l *raft.Log) any {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.awaitVectorReadersLocked()
-	before := n.snapshots.readProgressLocked()
+	before, began := n.snapshots.readProgressLocked(), time.Now()
 	if replica.Failed(n.state.Ledger.Stopped()) == "" { // this entry may be the failure
 		n.state.Interruption.Term = l.Term
 	}
@@ -36,6 +36,7 @@ func (n *node[T]) Apply(l *raft.Log) any {
 			n.failFatallyLocked(fmt.Errorf("node %s: applying entry %d of its log: %w", n.cfg.Node, l.Index, err))
 		}
 	}
+	n.snapshots.applyTime += time.Since(began)
 	n.snapshots.recordEntryLocked(len(l.Extensions)+len(l.Data), before, n.spiller.isEnabled.Load())
 	n.publishStatusLocked()
 	return nil

@@ -1,8 +1,10 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"sync"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -20,6 +22,14 @@ const (
 	logBytesPerNoiseDraw   = 27 // log bytes that can be replayed in the time it takes to draw one parameter's noise
 )
 
+// The bytes miss selection, compressed versions and digests, so the measured time of applying the log makes a
+// snapshot due too. Such a snapshot keeps the log, for followers that are behind.
+const (
+	maxReplayTime            = 2 * time.Second
+	applyTimePerSnapshotTime = 10
+	snapshotTimePerModelByte = 5 * time.Nanosecond // assumed until a snapshot has been measured
+)
+
 // findSnapshotThreshold returns the log bytes between two snapshots. A snapshot costs as much as logging
 // several models, so it waits for sixteen, as far as they are replayed in a few seconds, and for at least four.
 func findSnapshotThreshold(modelBytes int64) int64 {
@@ -35,6 +45,9 @@ type snapshotSchedule[T vec.Float] struct {
 
 	bytesSinceSnapshot    int64         // bytes applied since the last snapshot
 	versionsSinceSnapshot int64         // versions committed since the last snapshot
+	keptBytes             int64         // replay bytes of the log that earlier snapshots have kept
+	applyTime             time.Duration // spent applying entries since the last snapshot; a restart spends it again
+	snapshotTime          time.Duration // what the last snapshot took
 	isRequested           bool          // a snapshot has been requested, and raft has not taken it yet
 	requests              chan struct{} // wakes runLoop
 }
@@ -73,7 +86,7 @@ func (s *snapshotSchedule[T]) recordEntryLocked(bytes int, before applyProgress,
 
 // recordSnapshotLocked starts the count for the next snapshot.
 func (s *snapshotSchedule[T]) recordSnapshotLocked() {
-	s.bytesSinceSnapshot, s.versionsSinceSnapshot, s.isRequested = 0, 0, false
+	s.bytesSinceSnapshot, s.versionsSinceSnapshot, s.keptBytes, s.applyTime, s.isRequested = 0, 0, 0, 0, false
 }
 
 // isDueLocked reports whether enough log has accumulated for a new snapshot.
@@ -82,16 +95,27 @@ func (s *snapshotSchedule[T]) isDueLocked() bool {
 	if state.Waits() {
 		return false
 	}
+	cost := cmp.Or(s.snapshotTime, time.Duration(state.Model.Dense())*snapshotTimePerModelByte)
+	return s.isLogFullLocked() || s.applyTime > max(maxReplayTime, applyTimePerSnapshotTime*cost)
+}
+
+// isLogFullLocked reports whether the log should be compacted.
+func (s *snapshotSchedule[T]) isLogFullLocked() bool {
 	if s.cfg.snapshotAfterBytes > 0 {
 		return s.bytesSinceSnapshot > s.cfg.snapshotAfterBytes
 	}
+	return s.countReplayBytesLocked() > findSnapshotThreshold(int64(s.stateLocked().Model.Dense()))
+}
+
+// countReplayBytesLocked returns the bytes since the last compaction, with an allowance for each version.
+func (s *snapshotSchedule[T]) countReplayBytesLocked() int64 {
+	state := s.stateLocked()
 	dense := int64(state.Model.Dense())
-	threshold := findSnapshotThreshold(dense)
-	replayBytes := s.bytesSinceSnapshot + s.versionsSinceSnapshot*dense/rebuildBytesPerLogByte
+	replayBytes := s.keptBytes + s.bytesSinceSnapshot + s.versionsSinceSnapshot*dense/rebuildBytesPerLogByte
 	if state.Model.Noise() != nil {
 		replayBytes += s.versionsSinceSnapshot * int64(state.Dim()) * logBytesPerNoiseDraw
 	}
-	return replayBytes > threshold
+	return replayBytes
 }
 
 // isOverdueLocked reports whether the log has outgrown its threshold by more than the
@@ -102,7 +126,7 @@ func (s *snapshotSchedule[T]) isOverdueLocked() bool {
 }
 
 // runLoop takes a snapshot whenever one is requested, until ctx is done.
-func (s *snapshotSchedule[T]) runLoop(ctx context.Context, takeSnapshot func() error) {
+func (s *snapshotSchedule[T]) runLoop(ctx context.Context, compactLog, keepLog func() error) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -110,14 +134,23 @@ func (s *snapshotSchedule[T]) runLoop(ctx context.Context, takeSnapshot func() e
 		case <-s.requests:
 		}
 		s.mu.Lock()
-		due := s.isDueLocked()
+		due, began := s.isDueLocked(), time.Now()
+		takeSnapshot, keptBytes := compactLog, int64(0)
+		if due && !s.isLogFullLocked() {
+			takeSnapshot, keptBytes = keepLog, s.countReplayBytesLocked()
+		}
 		s.mu.Unlock()
+		isTaken := false
 		if due { // otherwise the request was made just before the previous snapshot started
-			if err := takeSnapshot(); err != nil {
+			err := takeSnapshot()
+			if isTaken = err == nil; !isTaken {
 				s.log.Warn("cannot take a snapshot; the log will keep growing", zap.Error(err))
 			}
 		}
 		s.mu.Lock()
+		if isTaken {
+			s.keptBytes, s.snapshotTime = keptBytes, time.Since(began)
+		}
 		s.isRequested = len(s.requests) > 0
 		s.mu.Unlock()
 	}

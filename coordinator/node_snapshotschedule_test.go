@@ -1,7 +1,10 @@
 package coordinator
 
 import (
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"weir/config"
 	"weir/replica"
@@ -43,4 +46,42 @@ func TestSnapshotThresholdOfLargeModels(t *testing.T) {
 			t.Errorf("a model of %d MiB has a snapshot every %d MiB, want %d", modelMiB, got, wantMiB)
 		}
 	}
+}
+
+// A costly log gets a snapshot however short it is, but only a long one is compacted.
+func TestSnapshotScheduleFollowsTheMeasuredTime(t *testing.T) {
+	cfg := loadConfig(t, fuzzedRun)
+	state := newTestState(t, cfg)
+	synctest.Test(t, func(t *testing.T) {
+		s := &snapshotSchedule[float32]{cfg: &Config{Run: cfg}, mu: new(sync.Mutex), stateLocked: state, requests: make(chan struct{}, 1)}
+		taken := ""
+		take := func(kind string) func() error {
+			return func() error {
+				time.Sleep(time.Second)
+				s.recordSnapshotLocked()
+				taken = kind
+				return nil
+			}
+		}
+		go s.runLoop(t.Context(), take("compacts"), take("keeps"))
+		for _, c := range []struct {
+			seconds, bytes int
+			want           string
+		}{
+			{1, 1, ""},
+			{2, snapshotThresholdBytes / 2, "keeps"},
+			{9, 1, ""},
+			{2, 1, "keeps"},
+			{0, snapshotThresholdBytes / 2, "compacts"},
+			{0, 1, ""},
+		} {
+			taken = ""
+			s.applyTime += time.Duration(c.seconds) * time.Second
+			s.recordEntryLocked(c.bytes, s.readProgressLocked(), false)
+			time.Sleep(time.Minute)
+			if synctest.Wait(); taken != c.want {
+				t.Errorf("%+v: the snapshot is %q", c, taken)
+			}
+		}
+	})
 }
