@@ -79,7 +79,7 @@ const calmBefore = 220 * time.Second
 // Every alarm is raised by a fault in a cluster whose rounds take a second, and not before. With -v
 // the test prints the fault, the seconds until it was named, and the text.
 func TestEveryAlarm(t *testing.T) {
-	tested := map[string]bool{}
+	tested := map[string]bool{web.RepeatedElections: true, web.LaggingNode: true} // by TestClusterAlarms
 	for _, c := range []struct {
 		kind, fault, sets string
 		begin             func(*alarmLab)

@@ -34,7 +34,7 @@ type nodeMonitor struct {
 
 // pollPeers returns the reports of the members that answer.
 func (o *nodeMonitor) pollPeers(ctx context.Context, members []quorum.Member) web.Reports {
-	return o.peers.Poll(ctx, o.cfg.webMembers(members))
+	return o.peers.Poll(ctx, o.cfg.webMembers(members), o.quorum.IsInContact)
 }
 
 // How often the wall clock is checked, and the smallest change that counts as a jump. NTP slews by
@@ -53,6 +53,8 @@ func (o *nodeMonitor) watchNodes(ctx context.Context, forwardClockSamples func([
 	for {
 		forwardClockSamples(o.quorum.TuneTimeouts(ctx))
 		o.checkCertificateExpiry()
+		troubles := o.quorum.FindTroubles()
+		o.alarms.SetClusterTroubles(troubles.Elections, troubles.Lag)
 		o.pollPeers(ctx, o.quorum.Members()) // caches a report to show if a node goes down
 		select {
 		case <-ctx.Done():

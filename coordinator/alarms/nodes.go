@@ -31,6 +31,14 @@ func (a *Board) CheckCertificateExpiry(node string, left time.Duration) {
 		node, max(0, int(left/(24*time.Hour))), node)
 }
 
+// SetClusterTroubles raises the alarms about repeated elections and lagging nodes. An empty text clears its alarm.
+func (a *Board) SetClusterTroubles(elections, lag string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.setAlarmLocked(alarmKey{kind: web.RepeatedElections}, elections != "", "%s", elections)
+	a.setAlarmLocked(alarmKey{kind: web.LaggingNode}, lag != "", "%s", lag)
+}
+
 // minFreeDiskBytes is the free disk space below which the full-disk alarm is raised.
 const minFreeDiskBytes = 1 << 30
 

@@ -88,23 +88,25 @@ type Alarm struct {
 
 // The kinds of alarms, documented in docs/cluster.md#alarms.
 const (
-	HungClient    = "hung client"
-	SlowClient    = "slow client"
-	SlowLink      = "slow link"
-	SlowDisk      = "slow disk"
-	LateClient    = "late client"
-	IdleClient    = "idle client"
-	FailingClient = "failing client"
-	LargeUpdates  = "large updates"
-	StaleUpdates  = "stale updates"
-	AccuracyDrop  = "worse figure"
-	FullDisk      = "full disk"
-	ExpiringKeys  = "expiring keys"
-	MoreAlarms    = "more"
+	HungClient        = "hung client"
+	SlowClient        = "slow client"
+	SlowLink          = "slow link"
+	SlowDisk          = "slow disk"
+	LateClient        = "late client"
+	IdleClient        = "idle client"
+	FailingClient     = "failing client"
+	LargeUpdates      = "large updates"
+	StaleUpdates      = "stale updates"
+	AccuracyDrop      = "worse figure"
+	FullDisk          = "full disk"
+	ExpiringKeys      = "expiring keys"
+	RepeatedElections = "repeated elections"
+	LaggingNode       = "lagging node"
+	MoreAlarms        = "more"
 )
 
 // NodeAlarmKinds lists the kinds of alarms that every node raises, not only the leader.
-var NodeAlarmKinds = []string{SlowDisk, FullDisk, ExpiringKeys}
+var NodeAlarmKinds = []string{SlowDisk, FullDisk, ExpiringKeys, RepeatedElections}
 
 // NodeStatus is the state of one node.
 type NodeStatus struct {
