@@ -29,6 +29,9 @@ func (s *swarmLab) injectFault(f swarmFault) error {
 	if s.plan.Exits && s.readStatus().Stopped != "" { // a restarted process would find nobody
 		return nil
 	}
+	if verb == "slow" {
+		return s.slowDown(f)
+	}
 	if f.Kind == "lose leader" || strings.HasPrefix(f.Kind, "wipe node") {
 		return s.loseNodes(f)
 	}

@@ -40,6 +40,8 @@ type swarmLab struct {
 	fullDisks sync.Map // by node
 	resumes   atomic.Bool
 
+	extraWriteTime atomic.Int64 // of every disk, in nanoseconds
+
 	hasWiped, hasRetired, hasSeenExclusion, hasLostEvaluators bool
 	outcomes                                                  []string
 }
@@ -159,6 +161,7 @@ func (s *swarmLab) configureNode(c *Config) {
 	c.diskWriteHook = func() error {
 		if s.findStatus(id) != nil { // a starting node writes under a mutex, which would stop virtual time
 			sleepMs(p.DiskMs)
+			time.Sleep(time.Duration(s.extraWriteTime.Load()))
 		}
 		if _, isFull := s.fullDisks.Load(id); isFull {
 			return syscall.ENOSPC

@@ -118,6 +118,7 @@ func drawPlan(seed uint64) swarmPlan {
 	if oneIn(2) {
 		p.drawFault(r, lastingFaults...)
 	}
+	p.drawSlowness(seed)
 	return p
 }
 

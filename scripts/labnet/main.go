@@ -24,7 +24,7 @@ import (
 type commands struct {
 	Plan planCmd `cmd:"" help:"Write the hosts, the cluster file and the events of a lab's scenario."`
 	Run  runCmd  `cmd:"" help:"Forward packets until SIGTERM."`
-	Tell tellCmd `cmd:"" help:"Change the network: rate HOST UP DOWN, cut HOST or heal HOST."`
+	Tell tellCmd `cmd:"" help:"Change the network: rate HOST UP DOWN, delay HOST TIME, cut HOST or heal HOST."`
 }
 
 type runCmd struct {

@@ -221,7 +221,7 @@ func (n *network) deliver() {
 	}
 }
 
-// executeControlCommand changes the network: rate HOST UP DOWN, cut HOST, or heal HOST.
+// executeControlCommand changes the network: rate HOST UP DOWN, delay HOST TIME, cut HOST, or heal HOST.
 func (n *network) executeControlCommand(command []string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -242,6 +242,12 @@ func (n *network) executeControlCommand(command []string) error {
 			return fmt.Errorf("rate: %w", err)
 		}
 		h.uplink.rate, h.downlink.rate = up, down
+	case command[0] == "delay" && len(command) == 3:
+		delay, err := time.ParseDuration(command[2])
+		if err != nil || delay < 0 {
+			return fmt.Errorf("delay %q: must be a time such as 50ms", command[2])
+		}
+		h.uplink.latency, h.downlink.latency = delay, delay
 	default:
 		return fmt.Errorf("there is no command %v", command)
 	}

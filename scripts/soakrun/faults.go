@@ -59,6 +59,13 @@ var nodeFaults = []fault{
 	{name: "disk-full", description: "a node's disk is full for some seconds", mayExit: true, inject: (*cluster).fillDisk},
 	{name: "disk-hangs", description: "the leader's disk hangs for some seconds", mayExit: true, inject: targetLeader((*cluster).hangDisk)},
 	{name: "disk-slow", description: "every write of a node's disk takes up to 80 ms", inject: (*cluster).slowDownDisk},
+	{name: "delays-vary", description: "the nodes' round trip varies up to 600 ms", inject: requireProgress((*cluster).varyDelays)},
+	{name: "queues-full", description: "the run's traffic fills the links of all nodes", inject: requireProgress((*cluster).fillQueues)},
+	{name: "all-disks-slow", description: "writes take up to 300 ms on all nodes", inject: requireProgress((*cluster).slowDownAllDisks)},
+	{
+		name: "leader-starved", description: "the leader runs for 50 ms between pauses of up to 500 ms",
+		inject: requireProgress(targetLeader((*cluster).starveProcess)),
+	},
 	{name: "keys-renewed", description: "a node and a worker get new keys", changesConfig: true, inject: (*cluster).renewKeys},
 	{name: "node-replaced", description: "a node is removed, and added again with an empty folder", inject: (*cluster).replaceNode},
 	{name: "node-moved", description: "a node gets another address", changesConfig: true, inject: (*cluster).changeNodePorts},
