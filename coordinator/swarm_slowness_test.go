@@ -16,7 +16,7 @@ var slowFaults = []string{"slow links", "slow queues", "slow disks", "slow proce
 // drawSlowness has a random stream of its own, so that a seed keeps the rest of its plan.
 func (p *swarmPlan) drawSlowness(seed uint64) {
 	if r := rand.New(rand.NewPCG(seed, 91)); r.IntN(6) < p.Nodes {
-		f := swarmFault{Kind: pick(r, slowFaults...), AfterMs: r.IntN(1000), ForMs: 2000 + r.IntN(10000), Target: r.IntN(6)}
+		f := swarmFault{Kind: pick(r, slowFaults...), ForMs: 1000 + r.IntN(3000), Target: r.IntN(6)} // brief, to leave the others a run
 		p.Faults = slices.Insert(p.Faults, 0, f)
 	}
 }
@@ -43,7 +43,7 @@ func (s *swarmLab) slowDown(f swarmFault) error {
 		case time.Since(began) > stallTimeout:
 			return fmt.Errorf("progress: %s have stopped the run at version %d", f.Kind, now.Version)
 		}
-		delay := time.Duration(r.IntN(100*(1+f.Target))) * time.Millisecond
+		delay := time.Duration(r.IntN(600)) * time.Millisecond
 		if f.Kind == "slow processes" && step%2 == 1 {
 			delay = 0
 		}
