@@ -118,6 +118,18 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 	return out, stats, nil
 }
 
+// EncodeFragment appends the frame that Encode gives one fragment of g without a Memory, so that
+// several encoders can share the work. It also returns a sum of squares: Encode fails if the total
+// over all fragments is not finite.
+func (enc *Encoder[T]) EncodeFragment(dst []byte, id ID, fragment int, g []T) (_ []byte, squares float64) {
+	c, s := enc.codec, &enc.step
+	c.beginUpdate(s, nil, g)
+	enc.header, s.priorInputNorm2 = c.newHeader(id, fragment), 0
+	out, errorNorm2 := c.coderOf(uint32(fragment)).encode(enc, appendZeros(dst, HeaderSize), &enc.header)
+	writeHeader(out[len(dst):], enc.header)
+	return out, s.updateNorm2 + s.inputNorm2 + errorNorm2
+}
+
 // reserveFrames makes room in out for count frames of about the given size, of which the last may be
 // shorter. Unlike slices.Grow it can be preempted, so a large update does not stall the process.
 func reserveFrames(out []byte, count, size int) []byte {

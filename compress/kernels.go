@@ -37,4 +37,4 @@ func decodeOddCodes[T vec.Float](x []T, a T, codes []byte) { plainDecodeOddCodes
 
 // encodeOddCodes is a stub for the amd64 kernel. It encodes nothing, so the caller encodes all of
 // x.
-func encodeOddCodes[T vec.Float]([]T, T, T, []byte) int { return 0 }
+func encodeOddCodes[T vec.Float]([]T, T, T, T, []byte) int { return 0 }

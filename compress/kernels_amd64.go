@@ -50,7 +50,7 @@ func addCodesAVX2(y *float32, codes *byte, n int, step float32)
 func oddCodesAVX2(x *float32, codes *byte, n int, a float32)
 
 //go:noescape
-func roundOddAVX2(x *float32, codes *byte, n int, a, half float32)
+func roundOddAVX2(x *float32, codes *byte, n int, a, half, top float32)
 
 // simdPrefix returns x as float32, and how many of its values the SIMD kernels process.
 func simdPrefix[T vec.Float](x []T) ([]float32, int) {
@@ -158,11 +158,11 @@ func decodeOddCodes[T vec.Float](x []T, a T, codes []byte) {
 }
 
 // encodeOddCodes rounds a prefix of x to the nearest odd multiples of a, in place, and writes their
-// 8-bit codes. It returns the length of the prefix. Half is 1/(2a).
-func encodeOddCodes[T vec.Float](x []T, a, half T, codes []byte) int {
+// 8-bit codes. It returns the length of the prefix. Half is 1/(2a), and levels the largest multiple.
+func encodeOddCodes[T vec.Float](x []T, a, half, levels T, codes []byte) int {
 	x32, n := simdPrefix(x)
 	if n > 0 {
-		roundOddAVX2(&x32[0], &codes[0], n, float32(a), float32(half))
+		roundOddAVX2(&x32[0], &codes[0], n, float32(a), float32(half), float32(levels-1)/2)
 	}
 	return n
 }

@@ -569,11 +569,11 @@ oddCodesLoop:
 	VZEROUPPER
 	RET
 
-// func roundOddAVX2(x *float32, codes *byte, n int, a, half float32)
+// func roundOddAVX2(x *float32, codes *byte, n int, a, half, top float32)
 //
-// With t the integer part of |x|/(2a), at most 127, and s = -1 for negative x, else 0: the multiple is 2(t^s)+1, and
+// With t the integer part of |x|/(2a), at most top, and s = -1 for negative x, else 0: the multiple is 2(t^s)+1, and
 // its code 128 more than t^s. This matches nearestOddCode in values.go.
-TEXT ·roundOddAVX2(SB), NOSPLIT, $0-32
+TEXT ·roundOddAVX2(SB), NOSPLIT, $0-36
 	MOVQ         x+0(FP), DI
 	MOVQ         codes+8(FP), SI
 	MOVQ         n+16(FP), CX
@@ -584,8 +584,7 @@ TEXT ·roundOddAVX2(SB), NOSPLIT, $0-32
 	VPCMPEQD     Y13, Y13, Y13
 	VPSRLD       $31, Y13, Y12 // 1
 	VPSLLD       $7, Y12, Y11  // 128
-	VPADDD       Y13, Y11, Y10
-	VCVTDQ2PS    Y10, Y10      // 127
+	VBROADCASTSS top+32(FP), Y10
 
 roundOddLoop:
 	VADDPS       (DI), Y14, Y1 // -0 becomes 0

@@ -56,11 +56,40 @@ func (c *Codec[T]) Advance(m *Mirror[T], acc []T, weight T, f Frame) {
 		clear(m.estimate)
 		m.epoch = f.Epoch
 	}
+	if f.Kind == KindSparse && weight != 0 {
+		m.advanceByTiles(acc, weight, f)
+		return
+	}
 	h := m.estimate[f.Offset:][:f.Length]
 	c.coderOf(f.Fragment).addDecoded(h, 1, f)
 	if weight != 0 {
 		vec.Axpy(acc[f.Offset:][:f.Length], weight, h)
 	}
+}
+
+// advanceByTiles is Advance for a sparse frame, in one pass over the estimate.
+func (m *Mirror[T]) advanceByTiles(acc []T, weight T, f Frame) {
+	r := Reader[T]{weight: 1}
+	r.openFrame(f)
+	for lo, end := int(f.Offset), int(f.Offset)+int(f.Length); lo < end; lo += tileSize {
+		hi := min(lo+tileSize, end)
+		r.Add(m.estimate[lo:hi], lo)
+		vec.Axpy(acc[lo:hi], weight, m.estimate[lo:hi])
+	}
+}
+
+// measureAdvanced returns the squared norm that a sparse frame would give its part of the estimate.
+// Scratch must hold one tile.
+func (m *Mirror[T]) measureAdvanced(f Frame, scratch []T) float64 {
+	var squares vec.Squares[T]
+	r := Reader[T]{weight: 1}
+	r.openFrame(f)
+	for lo, end := int(f.Offset), int(f.Offset)+int(f.Length); lo < end; lo += tileSize {
+		tile := scratch[:copy(scratch[:tileSize], m.estimate[lo:end])]
+		r.Add(tile, lo)
+		squares.Add(tile)
+	}
+	return squares.Sum()
 }
 
 // Size returns the length of the serialised mirror in bytes.

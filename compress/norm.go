@@ -17,6 +17,11 @@ func (c *Codec[T]) Norm2(mirror *Mirror[T], update []Frame, scratch []T) (float6
 			sum += c.frameNorm2(f, scratch)
 			continue
 		}
+		if f.Kind == KindSparse && f.Epoch == mirror.epoch {
+			scratch = ensureLen(scratch, tileSize)
+			sum += mirror.measureAdvanced(f, scratch)
+			continue
+		}
 		scratch = ensureLen(scratch, int(f.Length))
 		y := scratch[:f.Length]
 		if f.Epoch == mirror.epoch {

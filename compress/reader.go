@@ -1,6 +1,10 @@
 package compress
 
-import "weir/vec"
+import (
+	"slices"
+
+	"weir/vec"
+)
 
 // Reader is a streaming decoder for sparse frames. It adds their values to a vector that the caller
 // visits in consecutive chunks, from the first coordinate to the last.
@@ -33,6 +37,16 @@ func (r *Reader[T]) Reset(frames []Frame, weight T) {
 	r.frame, r.numValuesRead, r.groupPos, r.groupLen = Frame{}, 0, 0, 0
 }
 
+// SkipTo drops the values below coordinate lo. Call it directly after Reset.
+func (r *Reader[T]) SkipTo(lo int) {
+	for len(r.remainingFrames) > 1 && int(r.remainingFrames[1].Offset) <= lo {
+		r.remainingFrames = r.remainingFrames[1:]
+	}
+	for r.groupPos == r.groupLen && r.readGroup() {
+		r.groupPos, _ = slices.BinarySearch(r.groupIndices[:r.groupLen], uint32(max(0, lo-int(r.frame.Offset))))
+	}
+}
+
 // Add adds the update's values to y, the chunk that starts at coordinate lo. Earlier calls must
 // have covered all coordinates below lo.
 func (r *Reader[T]) Add(y []T, lo int) {
@@ -58,14 +72,18 @@ func (r *Reader[T]) readGroup() bool {
 		if len(r.remainingFrames) == 0 {
 			return false
 		}
-		f := r.remainingFrames[0]
-		r.frame, r.remainingFrames, r.numValuesRead = f, r.remainingFrames[1:], 0
-		r.encodedValueBytes = valueBytes[T](f.Values, int(f.Count))
-		r.indices, _ = newRiceReader(f.payload[r.encodedValueBytes:], int(f.Length), int(f.Count))
+		r.openFrame(r.remainingFrames[0])
+		r.remainingFrames = r.remainingFrames[1:]
 	}
 	n := min(valuesPerGroup, int(r.frame.Count)-r.numValuesRead)
 	r.indices.read(r.groupIndices[:n])
 	readValues(r.groupValues[:n], r.frame.Values, r.frame.payload[:r.encodedValueBytes], r.numValuesRead, r.weight)
 	r.numValuesRead, r.groupPos, r.groupLen = r.numValuesRead+n, 0, n
 	return true
+}
+
+func (r *Reader[T]) openFrame(f Frame) {
+	r.frame, r.numValuesRead = f, 0
+	r.encodedValueBytes = valueBytes[T](f.Values, int(f.Count))
+	r.indices, _ = newRiceReader(f.payload[r.encodedValueBytes:], int(f.Length), int(f.Count))
 }

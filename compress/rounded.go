@@ -16,6 +16,8 @@ const (
 	maxRoundedCode   = 127
 	minStepExponent  = -126 // the step is a normal float32
 	maxStepExponent  = 120  // the largest code times the step is a finite float32
+
+	maxShiftedExponent = 97 // up to this step, the shift of roundBlock is far from overflowing
 )
 
 // roundedCoder encodes whole versions in bf16 or int8. It is lossless for values that roundValues has
@@ -61,12 +63,33 @@ func (r roundedCoder[T]) roundValues(x []T) {
 		}
 		return
 	}
-	for block := range slices.Chunk(x, roundedBlockSize) {
-		exponent := findStepExponent(block)
-		step, inverseStep := T(powerOfTwo(exponent)), powerOfTwo(-exponent)
-		for i, v := range block {
-			block[i] = step * T(roundToCode(v, inverseStep))
+	for len(x) > 0 {
+		n := roundedBlockSize * roundLeadingBlocks(x)
+		if n == 0 {
+			n = min(roundedBlockSize, len(x))
+			roundBlock(x[:n])
 		}
+		x = x[n:]
+	}
+}
+
+// roundBlock rounds a block to multiples of its step. The shift is a number whose last place is one
+// step, so adding and subtracting it rounds to nearest, with ties to even.
+func roundBlock[T vec.Float](block []T) {
+	exponent := findStepExponent(block)
+	if exponent > maxShiftedExponent {
+		for i, v := range block {
+			block[i] = T(powerOfTwo(exponent)) * T(roundToCode(v, powerOfTwo(-exponent)))
+		}
+		return
+	}
+	fractionBits := 23
+	if vec.Size[T]() == 8 {
+		fractionBits = 52
+	}
+	shift := T(1.5 * powerOfTwo(exponent+fractionBits))
+	for i, v := range block {
+		block[i] = T(v+shift) - shift
 	}
 }
 
@@ -84,7 +107,13 @@ func (r roundedCoder[T]) appendTile(dst []byte, x []T, _ int, _ uint64) ([]byte,
 		}
 		return dst, 0
 	}
-	for block := range slices.Chunk(x, roundedBlockSize) {
+	for len(x) > 0 {
+		if blocks := encodeLeadingBlocks(dst[len(dst):cap(dst)], x); blocks > 0 {
+			dst, x = dst[:len(dst)+blocks*(1+roundedBlockSize)], x[blocks*roundedBlockSize:]
+			continue
+		}
+		block := x[:min(roundedBlockSize, len(x))]
+		x = x[len(block):]
 		exponent := findStepExponent(block)
 		dst = append(dst, byte(exponent))
 		for _, v := range block {

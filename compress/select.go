@@ -12,8 +12,9 @@ import (
 //
 // It estimates, from a sample of the fragment, a threshold that slightly more than k coordinates
 // should reach. One pass over the fragment gathers these candidates, and the k largest are selected
-// among them. If there are fewer than k or far too many candidates, it falls back to rescanning the
-// fragment, which is slower but exact and needs no more memory.
+// among them. If there are far too many candidates, it keeps the k largest so far, and raises the
+// threshold. If there are fewer than k, it falls back to rescanning the fragment, which is slower but
+// exact and needs no more memory.
 type topKSelector[T vec.Float] struct {
 	candidateIndices      []uint32 // the candidates' coordinates, relative to the start of the fragment
 	candidateValues       []T
@@ -40,14 +41,17 @@ func (s *topKSelector[T]) selectTopK(st *feedbackStep[T], lo, hi, k int) ([]uint
 	found := 0
 	for at := lo; at < hi; at += tileSize {
 		p := st.rule.advanceTile(st, at, min(at+tileSize, hi))
-		if found <= maxCandidates {
-			found += s.gatherMarked(found, st.candidateBits(p), p, at-lo)
+		found += s.gatherMarked(found, st.candidateBits(p), p, at-lo)
+		if found > maxCandidates { // usual for rounded versions, whose differences have few distinct values
+			var bound T
+			found, bound = s.keepLargest(0, found, k, threshold)
+			st.topKThreshold = findSuccessor(bound) // a later coordinate loses a tie
 		}
 	}
-	if found > maxCandidates || found < k && threshold > smallestPositive[T]() {
+	if found < k && threshold > smallestPositive[T]() {
 		return s.selectByRescan(st, lo, hi, k)
 	}
-	found = s.keepLargest(0, found, k, threshold)
+	found, _ = s.keepLargest(0, found, k, threshold)
 	return s.candidateIndices[:found], s.candidateValues[:found]
 }
 
@@ -65,7 +69,7 @@ func (s *topKSelector[T]) selectPerBlock(st *feedbackStep[T], lo, hi int, k func
 			markAtLeast(st.candidateBitmap[:], p, st.topKThreshold)
 			found = s.gatherMarked(kept, st.candidateBitmap[:(len(p)+7)/8], p, at-lo)
 		}
-		found = s.keepLargest(kept, found, want, st.topKThreshold)
+		found, _ = s.keepLargest(kept, found, want, st.topKThreshold)
 		s.prevBlockMinMagnitude = 0
 		if found > 0 {
 			s.prevBlockMinMagnitude = minAbs(s.candidateValues[kept : kept+found])
@@ -101,27 +105,35 @@ func (s *topKSelector[T]) reserve(n int) {
 }
 
 // keepLargest reduces the found candidates starting at index first to the k largest, and returns
-// how many remain. Every candidate's magnitude must be at least threshold.
-func (s *topKSelector[T]) keepLargest(first, found, k int, threshold T) int {
+// how many remain, and a lower bound on their magnitude. Every candidate must reach threshold.
+func (s *topKSelector[T]) keepLargest(first, found, k int, threshold T) (int, T) {
 	if found <= k {
-		return found
+		return found, threshold
 	}
 	idx, val := s.candidateIndices[first:first+found], s.candidateValues[first:first+found]
 	bound, ties := s.kthLargest(valueSource[T]{values: val}, k, threshold)
-	n := 0
-	for i, v := range val {
-		a, more := abs(v), 0
-		if a > bound {
-			more = 1 // compiles to branch-free code; a branch would often be mispredicted
+	// The conditions compile to branch-free code; branches would often be mispredicted.
+	n, i, boundKey := 0, 0, magnitudeKey(bound)
+	for ; i < len(val) && ties > 0; i++ {
+		key, kept, tied := magnitudeKey(val[i]), 0, 0
+		if key >= boundKey {
+			kept = 1
 		}
-		if a == bound && ties > 0 {
-			more = 1
-			ties--
+		if key == boundKey {
+			tied = 1
 		}
-		idx[n], val[n] = idx[i], v
-		n += more
+		idx[n], val[n] = idx[i], val[i]
+		n, ties = n+kept, ties-tied
 	}
-	return n
+	for ; i < len(val); i++ {
+		kept := 0
+		if magnitudeKey(val[i]) > boundKey {
+			kept = 1
+		}
+		idx[n], val[n] = idx[i], val[i]
+		n += kept
+	}
+	return min(n, k), bound // n exceeds k only if a value is NaN
 }
 
 // selectByRescan is the fallback of selectTopK. It selects k of the coordinates [lo, hi) by
@@ -190,10 +202,12 @@ func (s *topKSelector[T]) kthLargest(from valueSource[T], k int, floor T) (bound
 		span := hi - lo
 		shift := max(bits.Len64(span), 12) - 12
 		s.histogram = [4096]uint32{}
+		var usedBits uint64
 		for i := range from.numChunks() {
 			for _, v := range from.chunk(i) {
 				if d := magnitudeKey(v) - lo; d <= span {
 					s.histogram[d>>shift&4095]++
+					usedBits |= d
 				}
 			}
 		}
@@ -206,7 +220,7 @@ func (s *topKSelector[T]) kthLargest(from valueSource[T], k int, floor T) (bound
 		}
 		lo += uint64(bin) << shift
 		hi = lo + 1<<shift - 1
-		if shift == 0 {
+		if shift <= bits.TrailingZeros64(usedBits) { // all keys in a bin are equal
 			return T(math.Float64frombits(lo)), k
 		}
 		if int(s.histogram[bin]) <= len(s.quickselectKeys) {
@@ -302,6 +316,14 @@ func smallestPositive[T vec.Float]() T {
 		return T(math.Float32frombits(1))
 	}
 	return T(math.Float64frombits(1))
+}
+
+// findSuccessor returns the next value above the positive v.
+func findSuccessor[T vec.Float](v T) T {
+	if vec.Size[T]() == 4 {
+		return T(math.Float32frombits(math.Float32bits(float32(v)) + 1))
+	}
+	return T(math.Float64frombits(math.Float64bits(float64(v)) + 1))
 }
 
 func minAbs[T vec.Float](x []T) T {

@@ -108,7 +108,7 @@ func testTwins(t *testing.T, r *rand.Rand, n int, draw func() []float32) {
 	scale := maxAbs(x) / 255
 	half := halfInverse(scale)
 	got, codes := clones(x), make([]byte, n)
-	for i := range encodeOddCodes(got[0], scale, half, codes) {
+	for i := range encodeOddCodes(got[0], scale, half, 255, codes) {
 		c := nearestOddCode(x[i], half, 255)
 		if want := scale * c; !sameBits(got[0][i:i+1], []float32{want}) || codes[i] != byte((c+255)/2) {
 			t.Fatalf("%v is rounded to %v, with code %d; plain %v", x[i], got[0][i], codes[i], want)

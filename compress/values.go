@@ -110,27 +110,30 @@ func appendGroup[T vec.Float](dst []byte, b int, x []T) []byte {
 		a = 0
 	}
 	dst = vec.AppendOne(dst, a)
+	var codes [valuesPerGroup]byte
+	roundToOddMultiples(x, a, half, levels, codes[:])
 	if b == 8 {
-		start := len(dst)
-		dst = slices.Grow(dst, len(x))
-		done := encodeOddCodes(x, a, half, dst[start:start+len(x)])
-		dst, x = dst[:start+done], x[done:]
+		return append(dst, codes[:len(x)]...)
 	}
-	var word uint32
-	filled := 0
-	for i, v := range x {
-		c := nearestOddCode(v, half, levels)
-		x[i] = T(a * c)
-		word |= uint32(int32(c)+int32(levels)) >> 1 << filled
-		if filled += b; filled == 8 {
-			dst = append(dst, byte(word))
-			word, filled = 0, 0
-		}
+	offset := byte(128 - 1<<(b-1)) // the 8-bit code of -levels
+	for i := len(x); i%4 != 0; i++ {
+		codes[i] = offset // pads the last byte with zeros
 	}
-	if filled > 0 {
-		dst = append(dst, byte(word))
+	for i := 0; i < len(x) && b == 4; i += 2 {
+		dst = append(dst, (codes[i]-offset)|(codes[i+1]-offset)<<4)
+	}
+	for i := 0; i < len(x) && b == 2; i += 4 {
+		dst = append(dst, (codes[i]-offset)|(codes[i+1]-offset)<<2|(codes[i+2]-offset)<<4|(codes[i+3]-offset)<<6)
 	}
 	return dst
+}
+
+// roundToOddMultiples replaces each value with a times its nearestOddCode, and writes its 8-bit code.
+func roundToOddMultiples[T vec.Float](x []T, a, half, levels T, codes []byte) {
+	for i := encodeOddCodes(x, a, half, levels, codes); i < len(x); i++ {
+		c := nearestOddCode(x[i], half, levels)
+		x[i], codes[i] = T(a*c), byte((int32(c)+255)>>1)
+	}
 }
 
 // halfInverse returns 1/(2a), or 0 if a is so small that the result would not be finite.
@@ -158,13 +161,15 @@ func leastSquaresScale[T vec.Float](a, levels T, x []T) T {
 	if half == 0 {
 		return 0
 	}
-	var xc, cc float64
-	for _, v := range x {
-		c := float64(nearestOddCode(v, half, levels))
-		xc += float64(float64(v) * c)
-		cc += c * c // exact, because c is a small integer
+	var buffer [valuesPerGroup]T
+	var codes [valuesPerGroup]byte
+	multiples := buffer[:copy(buffer[:], x)]
+	roundToOddMultiples(multiples, 1, half, levels, codes[:])
+	var xc float64
+	for i, c := range multiples {
+		xc += float64(float64(x[i]) * float64(c))
 	}
-	return T(xc / cc)
+	return T(xc / sumSquares(multiples)) // a sum of small integers is exact in any order
 }
 
 // areValuesFinite reports whether the n values encoded in b are finite. B must have the right
@@ -218,10 +223,20 @@ func readValues[T vec.Float](x []T, v Values, b []byte, first int, weight T) {
 		decodeOddCodes(x, a, b[:len(x)])
 		return
 	}
-	levels, perByte := int32(1)<<bits-1, 8/bits
-	for i := range x {
-		code := int32(b[i/perByte]) >> (i % perByte * bits) & levels
-		x[i] = T(a * T(2*code-levels))
+	levels := 1<<bits - 1
+	var decoded [16]T // by code
+	for code := range levels + 1 {
+		decoded[code] = T(a * T(2*code-levels))
+	}
+	done := 0
+	for ; bits == 4 && done+8 <= len(x); done += 8 {
+		w, y := binary.LittleEndian.Uint32(b[done>>1:]), (*[8]T)(x[done:])
+		y[0], y[1], y[2], y[3] = decoded[w&15], decoded[w>>4&15], decoded[w>>8&15], decoded[w>>12&15]
+		y[4], y[5], y[6], y[7] = decoded[w>>16&15], decoded[w>>20&15], decoded[w>>24&15], decoded[w>>28]
+	}
+	for i := done; i < len(x); i++ {
+		at := uint(i * bits)
+		x[i] = decoded[int(b[at/8]>>(at%8))&levels]
 	}
 }
 

@@ -18,10 +18,14 @@ type Direction[T vec.Float] []T
 // Moved returns the direction after the model has moved from before to after.
 func (d Direction[T]) Moved(before, after []T) Direction[T] {
 	next := make(Direction[T], len(before))
-	vec.Sub(next, before, after)
-	vec.Scale(next, 1-directionEMADecay)
-	if d != nil {
-		vec.Axpy(next, directionEMADecay, d)
+	const tileLen = 1 << 12 // a tile stays in the CPU cache for all three operations
+	for lo := 0; lo < len(next); lo += tileLen {
+		tile := next[lo:min(lo+tileLen, len(next))]
+		vec.Sub(tile, before[lo:], after[lo:])
+		vec.Scale(tile, 1-directionEMADecay)
+		if d != nil {
+			vec.Axpy(tile, directionEMADecay, d[lo:])
+		}
 	}
 	return next
 }
