@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -14,16 +15,7 @@ func (f *Fleet) Classes(cycles []int64) (names []string, members [][]int) {
 // cycle times are equal, two if there are exactly two compute times, and otherwise quartiles by
 // cycle time. With fewer than four clients, each client is its own class.
 func Classes(compute, cycles []int64) (names []string, members [][]int) {
-	order := make([]int, len(cycles))
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortStableFunc(order, func(a, b int) int {
-		if cycles[a] != cycles[b] {
-			return int(min(1, max(-1, cycles[a]-cycles[b])))
-		}
-		return 0
-	})
+	order := sortByCycle(cycles)
 	n, low, high := len(order), slices.Min(compute), slices.Max(compute)
 	switch {
 	case cycles[order[0]] == cycles[order[n-1]]:
@@ -50,4 +42,28 @@ func Classes(compute, cycles []int64) (names []string, members [][]int) {
 		members = append(members, order[q*n/4:(q+1)*n/4])
 	}
 	return names, members
+}
+
+// sortByCycle returns the clients by cycle time, and then by number. It sorts the times with the
+// clients, because looking them up would miss the CPU cache in a large fleet.
+func sortByCycle(cycles []int64) []int {
+	type entry struct {
+		cycle  int64
+		client int
+	}
+	entries := make([]entry, len(cycles))
+	for i, cycle := range cycles {
+		entries[i] = entry{cycle, i}
+	}
+	slices.SortFunc(entries, func(a, b entry) int {
+		if a.cycle == b.cycle {
+			return a.client - b.client
+		}
+		return cmp.Compare(a.cycle, b.cycle)
+	})
+	order := make([]int, len(cycles))
+	for i, e := range entries {
+		order[i] = e.client
+	}
+	return order
 }

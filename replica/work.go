@@ -65,9 +65,9 @@ func weighSharesByWork(shares, dataShares []float64, work []LocalWork) []float64
 		if total > 0 && (closest == nil || aggregate.TotalVariation(weighed, shares) < aggregate.TotalVariation(closest, shares)) {
 			closest = weighed
 		}
-	}
-	if closest == nil || aggregate.TotalVariation(closest, shares) < minUnequalWork {
-		return nil
+		if closest != nil && aggregate.TotalVariation(closest, shares) < minUnequalWork {
+			return nil
+		}
 	}
 	return closest
 }
