@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"weir/coordinator/replay"
 	"weir/coordinator/web"
 	"weir/internal/dirlock"
+	"weir/internal/forkjoin"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
@@ -270,6 +272,7 @@ func (n *node[T]) sizeForModelLocked() {
 		return
 	}
 	n.problemDigests = []string{n.state.Problem.Digest(), n.state.Problem.FirstDigest()}
+	n.state.Model.UseCores(runtime.GOMAXPROCS(0), forkjoin.RunAll)
 	n.downloads.resetVersionsLocked(n.state)
 	if l := n.leader.Load(); l != nil {
 		l.updateQueue.bufferQuota.resize(n.state.Model.Dense())

@@ -35,7 +35,7 @@ func (m *Model[T]) snapshotView(v *Version[T]) modelSnapshot[T] {
 	for len(all) < minOptimiserVectors {
 		all = append(all, nil)
 	}
-	if m.downlink != nil && m.downlink.exactModel != nil {
+	if m.compressesVersions() {
 		all = append(all, m.downlink.exactModel)
 	}
 	scalars := slices.Clone(m.optimiserState.Scalars)

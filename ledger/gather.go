@@ -122,9 +122,7 @@ func (m *Model[T]) Trained() int { return m.numTrainableParams }
 func (m *Model[T]) commitProgramResult(answer []T, c *Commit) {
 	m.copyOnWrite()
 	last := m.newestVersion
-	if m.tracksStepNorm {
-		m.paramsBeforeStep = append(m.paramsBeforeStep[:0], last.X...)
-	}
+	m.rememberParams()
 	next := m.allocateVersion()
 	m.sampleParamsBeforeStep(1)
 	x, n := m.Exact(), m.numTrainableParams
@@ -151,7 +149,9 @@ func (m *Model[T]) commitProgramResult(answer []T, c *Commit) {
 	finite := vec.Finite(exact)
 	next.Number, next.Bytes = last.Number+1, m.denseVersionBytes
 	if m.downlink != nil {
-		next.Bytes = m.publishCompressed(next, last)
+		m.sum.ensureWritable() // a snapshot may be reading a restored sum, which a program leaves untouched
+		m.runPass(residualPass[T]{})
+		next.Bytes = m.publishCompressed(next, last, finite)
 	}
 	m.updateBuffer.clear()
 	m.publishVersion(next, last, finite)

@@ -11,12 +11,12 @@ import (
 // earlier sum.
 type updateMemory[T vec.Float] struct {
 	aggregate.MeanMemory
-	weightedEstimateSum []T     // sum of n_i h_i over all clients; the window's sum holds the sum of n_i q_i
-	slowEstimateSum     []T     // the slow clients' part of that sum, including the open window; nil if there is none
-	windowSampleCount   float64 // total sample count of the clients in the open window
-	emaCoefficient      float64 // EMA coefficient: the fraction of delta_i - h_i that clients send
-	tileBuffer          [tileLen]T
-	resetPending        bool // reset the memory at the next commit: a client has lost its h_i, which only it knew
+	weightedEstimateSum []T                     // sum of n_i h_i over all clients; the window's sum holds the sum of n_i q_i
+	slowEstimateSum     []T                     // the slow clients' part of that sum, including the open window; nil if there is none
+	windowSampleCount   float64                 // total sample count of the clients in the open window
+	emaCoefficient      float64                 // EMA coefficient: the fraction of delta_i - h_i that clients send
+	sampleBuffer        [2 * maxSampledParams]T // for memoryProbe
+	resetPending        bool                    // reset the memory at the next commit: a client has lost its h_i, which only it knew
 	// subsamples are the vectors that adapt the step scale, newest first: the summed pseudo-gradients of
 	// two periods, or before RulesV4 two values of weightedEstimateSum.
 	subsamples [2][]T
@@ -60,20 +60,20 @@ func (u *updateMemory[T]) prepareCommit(totalSamples float64) {
 // blendIntoGradient adds a tile of the window's sum, starting at coordinate lo, to the memory, and
 // converts the tile in place into the pseudo-gradient. Statistics are blended only before
 // RulesV4.
-func (u *updateMemory[T]) blendIntoGradient(sum []T, lo int, trained bool) {
+func (u *updateMemory[T]) blendIntoGradient(sum, scratch []T, lo int, trained bool) {
 	fresh := u.statisticsWeight
 	if trained {
 		fresh = u.freshWeight
 	}
 	total := u.weightedEstimateSum[lo:]
-	n := copy(u.tileBuffer[:], sum)
+	n := copy(scratch, sum)
 	vec.Scale(sum, fresh)
 	vec.Axpy(sum, u.memoryWeight, total)
-	vec.Add(total[:n], u.tileBuffer[:n])
+	vec.Add(total[:n], scratch[:n])
 	// Until a pending reset, the fast clients' part may hold a term that fastSampleCount leaves out.
 	if u.fastWeight > 0 && u.slowEstimateSum != nil && !u.resetPending {
-		vec.Sub(u.tileBuffer[:n], total[:n], u.slowEstimateSum[lo:][:n])
-		vec.Axpy(sum, u.fastWeight, u.tileBuffer[:n])
+		vec.Sub(scratch[:n], total[:n], u.slowEstimateSum[lo:][:n])
+		vec.Axpy(sum, u.fastWeight, scratch[:n])
 	}
 }
 

@@ -74,14 +74,14 @@ type Model[T vec.Float] struct {
 	paramsBeforeStep []T     // copy of the model before the step, for computing lastStepNorm
 	lastStepNorm     float64 // L2 distance between the last two published versions
 
-	motion               Motion
-	sampledParamIndices  []int     // indices of the parameters on which motion is measured
-	sampledParams        []T       // values of the sampled parameters before the step
-	sampledGradient      []float32 // pseudo-gradient at the sampled parameters
-	sampledGradientCount int       // number of entries of sampledGradient filled so far
-	gradientScale        T         // factor that turns the window's sum into the pseudo-gradient
+	motion              Motion
+	sampledParamIndices []int     // indices of the parameters on which motion is measured
+	sampledParams       []T       // values of the sampled parameters before the step
+	sampledGradient     []float32 // pseudo-gradient at the sampled parameters
+	gradientScale       T         // factor that turns the window's sum into the pseudo-gradient
 
-	gradientTileFunc func(lo, hi int) []T // the method value gradientTile, stored to avoid an allocation per commit
+	lanes lanes[T]
+	step  linearStep[T] // of the commit in progress
 }
 
 // NewModel returns a model at version 0 with the initial parameters start. The config c selects the
@@ -96,7 +96,7 @@ func NewModel[T vec.Float](c compress.Config, seed uint64, optimiser outer.Optim
 		codec: codec, optimiser: optimiser, optimiserState: outer.NewMemory[T](optimiser, d-c.Means), numTrainableParams: d - c.Means,
 		sum: windowSum[T]{codec: codec}, mirrors: &inMemoryMirrors[T]{codec: codec},
 	}
-	m.newestVersion, m.gradientTileFunc = &Version[T]{X: vec.Clone(start), refCount: 1}, m.gradientTile
+	m.newestVersion = &Version[T]{X: vec.Clone(start), refCount: 1}
 	whole, err := compress.NewWhole[T](d)
 	if err != nil {
 		return nil, err
@@ -105,11 +105,12 @@ func NewModel[T vec.Float](c compress.Config, seed uint64, optimiser outer.Optim
 	if m.versionCodec, err = compress.NewVersionCodec[T](c, d, seed); err != nil {
 		return nil, err
 	}
+	m.UseCores(1, nil)
 	m.versionCodec.RoundVersion(m.newestVersion.X)
 	if c.Down.IsLossless() && !hasSparseSteps(c, optimiser) {
 		return m, nil
 	}
-	m.downlink = &downlink[T]{encoder: m.versionCodec.Delta.NewEncoder(), roundsVersions: c.Down.Format.RoundsVersions()}
+	m.downlink = new(downlink[T])
 	if !c.Down.IsLossless() {
 		m.downlink.exactModel = vec.Clone(start)
 	}
@@ -141,7 +142,7 @@ func CountVectors(cfg Config, c compress.Config, o outer.Optimiser) (state, scra
 	if cfg.Aggregate.UsesProgram() { // a snapshot shares the updates
 		scratch += 1 + cmp.Or(aggregate.Quota(cfg.Aggregate.Policy), cfg.Concurrency)
 	}
-	if cfg.Staleness.UsesGap() {
+	if cfg.Staleness.UsesGap() && c.Down.IsLossless() {
 		scratch++
 	}
 	if cfg.ClientPrivacy {
@@ -276,9 +277,7 @@ func (m *Model[T]) advanceFeedbackCursor(f compress.Frame) {
 func (m *Model[T]) Commit(scale, rate, samples float64) {
 	m.copyOnWrite()
 	last := m.newestVersion
-	if m.tracksStepNorm {
-		m.paramsBeforeStep = append(m.paramsBeforeStep[:0], last.X...)
-	}
+	m.rememberParams()
 	next := m.allocateVersion()
 	m.sampleParamsBeforeStep(T(scale))
 	if m.updateMemory != nil {
@@ -289,16 +288,19 @@ func (m *Model[T]) Commit(scale, rate, samples float64) {
 	if m.averagesStatistics() {
 		statisticsRate = m.finishStatistics(scale)
 	}
+	if m.sum.hasDenseSum || m.compressesVersions() {
+		m.sum.ensureWritable()
+	}
 	var finite bool
 	switch {
 	case m.downlink == nil:
 		finite = m.applyOptimiser(next.X, last.X, T(scale), T(rate), statisticsRate)
 	case m.downlink.exactModel == nil:
 		factor := outer.Factor(m.optimiser.(outer.Linear), T(scale), T(rate)) // hasSparseSteps has checked the type
-		next.Bytes, finite = m.downlink.applySparseStep(next, last, m.gradientTileFunc, -factor, -statisticsRate, m.denseVersionBytes)
+		next.Bytes, finite = m.applySparseStep(next, last, -factor, -statisticsRate)
 	default:
 		finite = m.applyOptimiser(m.downlink.exactModel, m.downlink.exactModel, T(scale), T(rate), statisticsRate)
-		next.Bytes = m.publishCompressed(next, last)
+		next.Bytes = m.publishCompressed(next, last, finite)
 	}
 	m.sum.clear()
 	if m.updateMemory != nil {
@@ -318,62 +320,17 @@ func (m *Model[T]) publishVersion(next, last *Version[T], finite bool) {
 	m.newestVersion = next
 	m.measureStep()
 	m.diverged = !finite
-	if m.tracksStepNorm {
+	if m.tracksStepNorm && !m.compressesVersions() { // otherwise publishCompressed has measured the norm
 		vec.Sub(m.paramsBeforeStep, next.X, m.paramsBeforeStep)
 		m.lastStepNorm = math.Sqrt(vec.Norm2(m.paramsBeforeStep[:len(m.paramsBeforeStep)-len(m.Statistics())]))
 	}
 }
 
-// gradientTile returns coordinates lo to hi of the unscaled pseudo-gradient. Tiles must be
-// requested in order, and the caller must zero each tile after use.
-func (m *Model[T]) gradientTile(lo, hi int) []T {
-	sum := m.sum.takeTile(lo, hi)
-	if m.updateMemory != nil && (lo < m.numTrainableParams || !m.averagesStatistics()) {
-		m.updateMemory.blendIntoGradient(sum, lo, lo < m.numTrainableParams)
+// rememberParams copies the newest version if publishVersion will need it for the step's norm.
+func (m *Model[T]) rememberParams() {
+	if m.tracksStepNorm && !m.compressesVersions() {
+		m.paramsBeforeStep = append(m.paramsBeforeStep[:0], m.newestVersion.X...)
 	}
-	m.sampleGradient(sum, lo)
-	return sum
-}
-
-// tileRanges yields consecutive coordinate ranges that cover the model. No range contains both
-// trainable parameters and statistics.
-func (m *Model[T]) tileRanges(yield func(lo, hi int) bool) {
-	for lo, hi := 0, 0; lo < m.codec.Dim(); lo = hi {
-		hi = min(lo+tileLen, m.codec.Dim())
-		if lo < m.numTrainableParams {
-			hi = min(hi, m.numTrainableParams)
-		}
-		if !yield(lo, hi) {
-			return
-		}
-	}
-}
-
-// applyOptimiser writes the next model into next, and reports whether it is finite. The server
-// optimiser updates the trainable parameters; the statistics move by statisticsRate times their
-// gradient.
-func (m *Model[T]) applyOptimiser(next, x []T, scale, rate, statisticsRate T) (finite bool) {
-	n := m.numTrainableParams
-	linear, ok := m.optimiser.(outer.Linear)
-	if !ok {
-		sum := m.sum.materialise()
-		for lo, hi := range m.tileRanges {
-			m.gradientTile(lo, hi)
-		}
-		outer.Apply(m.optimiser, outer.Step[T]{Next: next[:n], X: x[:n], Sum: sum[:n], Scale: scale, Rate: rate, Memory: m.optimiserState})
-		vec.Step(next[n:], x[n:], statisticsRate, sum[n:])
-		return vec.Finite(next)
-	}
-	finite = true
-	factor := outer.Factor(linear, scale, rate)
-	for lo, hi := range m.tileRanges {
-		if lo >= n {
-			factor = statisticsRate
-		}
-		vec.Step(next[lo:hi], x[lo:hi], factor, m.gradientTile(lo, hi))
-		finite = vec.Finite(next[lo:hi]) && finite
-	}
-	return finite
 }
 
 // allocateVersion returns storage for the next version. If nothing else holds the newest version,

@@ -1,6 +1,10 @@
 package ledger
 
-import "weir/vec"
+import (
+	"slices"
+
+	"weir/vec"
+)
 
 // Motion holds diagnostics of the newest server step, x' - x.
 type Motion struct {
@@ -39,7 +43,7 @@ func (m *Model[T]) Motion() Motion { return m.motion }
 
 // Exact returns the newest model as it was before downlink compression.
 func (m *Model[T]) Exact() []T {
-	if m.downlink != nil && m.downlink.exactModel != nil {
+	if m.compressesVersions() {
 		return m.downlink.exactModel
 	}
 	return m.newestVersion.X
@@ -57,14 +61,14 @@ func (m *Model[T]) sampleParamsBeforeStep(scale T) {
 	for k, i := range m.sampledParamIndices {
 		m.sampledParams[k] = x[i]
 	}
-	m.sampledGradientCount, m.gradientScale = 0, scale
+	m.gradientScale = scale
 }
 
 // sampleGradient records the sampled coordinates of a gradient tile that starts at coordinate lo.
 func (m *Model[T]) sampleGradient(part []T, lo int) {
-	for ; m.sampledGradientCount < len(m.sampledParamIndices) &&
-		m.sampledParamIndices[m.sampledGradientCount] < lo+len(part); m.sampledGradientCount++ {
-		m.sampledGradient[m.sampledGradientCount] = float32(m.gradientScale * part[m.sampledParamIndices[m.sampledGradientCount]-lo])
+	indices := m.sampledParamIndices
+	for k, _ := slices.BinarySearch(indices, lo); k < len(indices) && indices[k] < lo+len(part); k++ {
+		m.sampledGradient[k] = float32(m.gradientScale * part[indices[k]-lo])
 	}
 }
 

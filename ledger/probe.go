@@ -29,7 +29,7 @@ func (m *memoryProbe[T]) MeasureFastCosine() float64 {
 	if u.slowEstimateSum == nil {
 		return 0
 	}
-	all, fast := m.copySample(u.tileBuffer[:], u.weightedEstimateSum), m.copySample(u.tileBuffer[maxSampledParams:], u.slowEstimateSum)
+	all, fast := m.copySample(u.sampleBuffer[:], u.weightedEstimateSum), m.copySample(u.sampleBuffer[maxSampledParams:], u.slowEstimateSum)
 	vec.Sub(fast, all, fast)
 	if cosine := cosineSimilarity(all, fast); isFinite(cosine) {
 		return cosine
@@ -41,8 +41,8 @@ func (m *memoryProbe[T]) DropSlowPart() { m.updateMemory.slowEstimateSum = nil }
 
 func (m *memoryProbe[T]) MeasureDisplacement() float64 {
 	u := m.updateMemory
-	current := m.copySample(u.tileBuffer[:], (*Model[T])(m).Exact())
-	change := u.tileBuffer[maxSampledParams:][:len(current)]
+	current := m.copySample(u.sampleBuffer[:], (*Model[T])(m).Exact())
+	change := u.sampleBuffer[maxSampledParams:][:len(current)]
 	vec.Sub(change, current, u.initialSample)
 	if ratio := math.Sqrt(vec.Norm2(change) / vec.Norm2(current)); ratio < 1 {
 		return ratio

@@ -27,8 +27,7 @@ type windowSum[T vec.Float] struct {
 	deferredBytes   int // encoded size of the deferred updates, at most a quarter of the vector's size
 
 	spareUpdates []*deferredUpdate[T] // buffers of earlier deferred updates, for reuse
-	readers      []compress.Reader[T]
-	scratch      []T // all zeros between uses
+	cursor       sumCursor[T]         // for passes on one core
 
 	denseSumShared, deferredShared bool // whether a snapshot shares denseSum, and the deferred updates
 }
@@ -66,8 +65,9 @@ func (s *windowSum[T]) add(frames []compress.Frame, weight T) {
 func (s *windowSum[T]) materialise() []T {
 	s.ensureWritable()
 	s.hasDenseSum = true
+	s.cursor.seek(s, 0)
 	for lo := 0; len(s.deferredUpdates) > 0 && lo < len(s.denseSum); lo += tileLen {
-		s.addDeferredTo(s.denseSum[lo:min(lo+tileLen, len(s.denseSum))], lo)
+		s.cursor.addDeferredTo(s.denseSum[lo:min(lo+tileLen, len(s.denseSum))], lo)
 	}
 	s.dropDeferred()
 	return s.denseSum
@@ -93,23 +93,6 @@ func (s *windowSum[T]) ensureWritable() {
 	s.denseSumShared = false
 }
 
-// takeTile returns coordinates lo to hi of the sum. Tiles must be taken in order, and the caller
-// must zero each tile after use. After the last tile, clear starts the next window.
-func (s *windowSum[T]) takeTile(lo, hi int) []T {
-	var part []T
-	if s.hasDenseSum {
-		s.ensureWritable()
-		part = s.denseSum[lo:hi]
-	} else {
-		if len(s.scratch) < hi-lo {
-			s.scratch = make([]T, hi-lo)
-		}
-		part = s.scratch[:hi-lo]
-	}
-	s.addDeferredTo(part, lo)
-	return part
-}
-
 // clear starts a new window. All tiles of the previous window must have been taken.
 func (s *windowSum[T]) clear() {
 	s.hasDenseSum = false
@@ -125,22 +108,6 @@ func (s *windowSum[T]) dropDeferred() {
 	s.deferredUpdates, s.deferredBytes = s.deferredUpdates[:0], 0
 }
 
-// addDeferredTo adds the deferred updates to the tile that starts at coordinate lo. Tiles must be
-// passed in order.
-func (s *windowSum[T]) addDeferredTo(part []T, lo int) {
-	if lo == 0 {
-		for len(s.readers) < len(s.deferredUpdates) {
-			s.readers = append(s.readers, compress.Reader[T]{})
-		}
-		for i, w := range s.deferredUpdates {
-			s.readers[i].Reset(w.Frames, w.weight)
-		}
-	}
-	for i := range s.deferredUpdates {
-		s.readers[i].Add(part, lo)
-	}
-}
-
 // freeze returns a copy-on-write snapshot, which stays readable while s changes, until thaw.
 func (s *windowSum[T]) freeze() windowSum[T] {
 	s.denseSumShared, s.deferredShared = true, true
@@ -149,7 +116,7 @@ func (s *windowSum[T]) freeze() windowSum[T] {
 
 func (s *windowSum[T]) thaw() { s.denseSumShared, s.deferredShared = false, false }
 
-// shallowCopy returns a copy that shares the vectors of s but has its own readers.
+// shallowCopy returns a copy that shares the vectors of s but has its own cursor.
 func (s *windowSum[T]) shallowCopy() windowSum[T] {
 	return windowSum[T]{codec: s.codec, denseSum: s.denseSum, hasDenseSum: s.hasDenseSum, deferredUpdates: slices.Clone(s.deferredUpdates)}
 }
@@ -158,16 +125,55 @@ func (s *windowSum[T]) shallowCopy() windowSum[T] {
 // only during the call.
 func (s *windowSum[T]) forEachTile(do func([]T) error) error {
 	piece := make([]T, min(tileLen, s.codec.Dim()))
+	s.cursor.seek(s, 0)
 	for lo := 0; lo < s.codec.Dim(); lo += tileLen {
 		piece = piece[:min(tileLen, s.codec.Dim()-lo)]
 		clear(piece)
 		if s.hasDenseSum {
 			copy(piece, s.denseSum[lo:])
 		}
-		s.addDeferredTo(piece, lo)
+		s.cursor.addDeferredTo(piece, lo)
 		if err := do(piece); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// sumCursor reads consecutive tiles of a windowSum. Cursors may work on disjoint ranges concurrently.
+type sumCursor[T vec.Float] struct {
+	readers []compress.Reader[T] // one for each deferred update
+	scratch []T                  // all zeros between uses
+}
+
+// seek makes lo the first coordinate of the next tile.
+func (c *sumCursor[T]) seek(s *windowSum[T], lo int) {
+	c.readers = slices.Grow(c.readers[:0], len(s.deferredUpdates))[:len(s.deferredUpdates)]
+	for i, w := range s.deferredUpdates {
+		c.readers[i].Reset(w.Frames, w.weight)
+		c.readers[i].SkipTo(lo)
+	}
+}
+
+// takeTile returns coordinates lo to hi of the sum, whose dense part must be writable. The caller
+// must zero each tile after use. After the last tile, windowSum.clear starts the next window.
+func (c *sumCursor[T]) takeTile(s *windowSum[T], lo, hi int) []T {
+	var tile []T
+	if s.hasDenseSum {
+		tile = s.denseSum[lo:hi]
+	} else {
+		if len(c.scratch) < hi-lo {
+			c.scratch = make([]T, hi-lo)
+		}
+		tile = c.scratch[:hi-lo]
+	}
+	c.addDeferredTo(tile, lo)
+	return tile
+}
+
+// addDeferredTo adds the deferred updates to the tile that starts at coordinate lo.
+func (c *sumCursor[T]) addDeferredTo(tile []T, lo int) {
+	for i := range c.readers {
+		c.readers[i].Add(tile, lo)
+	}
 }

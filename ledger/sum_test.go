@@ -64,8 +64,12 @@ func TestWindowSum(t *testing.T) {
 				dense.Add(want, weight, f)
 			}
 		case choice < 94: // a version
+			if sum.hasDenseSum {
+				sum.ensureWritable()
+			}
+			sum.cursor.seek(&sum, 0)
 			for lo := 0; lo < dim; lo += tileLen {
-				part := sum.takeTile(lo, min(lo+tileLen, dim))
+				part := sum.cursor.takeTile(&sum, lo, min(lo+tileLen, dim))
 				if !slices.Equal(part, want[lo:lo+len(part)]) {
 					t.Fatalf("step %d: the part from %d differs", step, lo)
 				}

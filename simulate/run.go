@@ -14,6 +14,7 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/fleet"
+	"weir/internal/forkjoin"
 	"weir/internal/roster"
 	"weir/internal/semantics"
 	"weir/ledger"
@@ -148,6 +149,7 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	if err != nil {
 		return nil, err
 	}
+	m.Model.UseCores(runtime.GOMAXPROCS(0), forkjoin.RunAll)
 	r := &run[T]{config: cfg, opt: opt, problem: p, fleet: m.Fleet, replica: m, startTime: time.Now()}
 	r.roster.KeepsOversized, r.selector = true, cmp.Or(opt.selector, new(selectionCaller))
 	r.links = newLinks(&r.config, m, &r.timeline, &r.counters)
