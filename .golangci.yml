@@ -39,6 +39,7 @@ linters:
             - "**/portable/*.go"
             - "**/internal/json/*.go"
             - "**/internal/classify/*.go"
+            - "**/internal/prefetch/*.go"
             - "**/internal/semantics/*.go"
             - "**/internal/updatememory/*.go"
             - "**/internal/wire/*.go"

@@ -3,6 +3,7 @@ package compress
 import (
 	"slices"
 
+	"weir/internal/prefetch"
 	"weir/vec"
 )
 
@@ -89,6 +90,8 @@ func (c *Codec[T]) Open(update []byte) (Update, error) {
 // Make is the zero-copy form of Encode, for an update that is decoded in this process. It reuses
 // u's buffers. If the frames alias g (Update.Shares), g now holds the values that they send.
 func (enc *Encoder[T]) Make(u *Update, id ID, m *Memory[T], g []T) (Stats, error) {
+	prefetch.LoadElement(u.Frames, 0) // with many updates in flight, u's buffers have left the CPU cache
+	prefetch.LoadElement(u.payloadBuffer, 0)
 	c := enc.codec
 	_, isIdentity := c.coderOf(0).(identityCoder[T])
 	enc.zeroCopy = isIdentity && !c.keepsResidual && (c.sendsEstimateDeltas() || !c.keepsEstimate)

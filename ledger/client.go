@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"weir/aggregate"
+	"weir/internal/prefetch"
 	"weir/internal/semantics"
 )
 
@@ -36,6 +37,9 @@ type clientState struct {
 }
 
 func (k *clientState) isPresent() bool { return k.phase != absent && k.phase != absentWithUpdate }
+
+// PrefetchClient starts to load a client's state into the CPU cache, ahead of a command for that client.
+func (l *Ledger) PrefetchClient(client uint32) { prefetch.LoadElement(l.clients, int(client)) }
 
 func (l *Ledger) registerClient(c Command) {
 	if int(c.Client) >= len(l.clients) {

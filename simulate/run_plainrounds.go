@@ -9,6 +9,7 @@ import (
 	"weir/aggregate"
 	"weir/client"
 	"weir/fleet"
+	"weir/internal/prefetch"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/selection"
@@ -60,6 +61,7 @@ func (r *plainRounds[T]) assignRound(a ledger.Assignment) {
 }
 
 func (r *plainRounds[T]) handleEvent(e event) error {
+	r.prefetchNextClient()
 	switch e.Kind {
 	case eventDropout:
 		return r.dropOut(r.flights[e.Client])
@@ -92,6 +94,16 @@ func (r *plainRounds[T]) handleEvent(e event) error {
 			r.reencodeAfterReset(r.flights[e.Client])
 		}
 		return r.handleArrival(r.flights[e.Client])
+	}
+}
+
+// prefetchNextClient starts to load what the next event will look up by its client.
+func (r *plainRounds[T]) prefetchNextClient() {
+	if len(r.timeline.events) > 0 {
+		next := int(r.timeline.events[0].Client)
+		prefetch.LoadElement(r.flights, next)
+		prefetch.LoadElement(r.replica.Journal.Work, next)
+		r.replica.Ledger.PrefetchClient(uint32(next))
 	}
 }
 
