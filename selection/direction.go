@@ -17,7 +17,11 @@ type Direction[T vec.Float] []T
 
 // Moved returns the direction after the model has moved from before to after.
 func (d Direction[T]) Moved(before, after []T) Direction[T] {
-	next := make(Direction[T], len(before))
+	return d.WriteMoved(make([]T, len(before)), before, after)
+}
+
+// WriteMoved is like Moved, but overwrites and returns next, which must be a vector of its own.
+func (d Direction[T]) WriteMoved(next, before, after []T) Direction[T] {
 	const tileLen = 1 << 12 // a tile stays in the CPU cache for all three operations
 	for lo := 0; lo < len(next); lo += tileLen {
 		tile := next[lo:min(lo+tileLen, len(next))]

@@ -22,8 +22,8 @@ const (
 	memorySlackBytes = 250 << 20 // the program, messages in flight, and small garbage
 )
 
-// vectorPool recycles the vectors of model versions and of rounds' deltas. It is safe for
-// concurrent use.
+// vectorPool recycles the vectors of model versions, of their directions and of rounds' deltas. It is
+// safe for concurrent use.
 type vectorPool[T vec.Float] struct {
 	dim  int
 	mu   sync.Mutex

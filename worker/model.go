@@ -46,6 +46,9 @@ func (m *modelCache[T]) retain(v *modelVersion[T]) *modelVersion[T] {
 func (m *modelCache[T]) release(v *modelVersion[T]) {
 	if v.refCount--; v.refCount == 0 {
 		m.vectors.put(v.X)
+		if v.direction != nil {
+			m.vectors.put(v.direction)
+		}
 	}
 }
 
@@ -57,7 +60,7 @@ func (m *modelCache[T]) allocate() *modelVersion[T] {
 // add makes a downloaded version the newest.
 func (m *modelCache[T]) add(d *download[T]) {
 	if m.trackDirection && m.newest != nil { // skipped versions count as one movement
-		d.target.direction = m.newest.direction.Moved(m.newest.X, d.target.X)
+		d.target.direction = m.newest.direction.WriteMoved(m.vectors.get(), m.newest.X, d.target.X)
 	}
 	old := m.newest
 	if m.keepPrevious {
