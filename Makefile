@@ -24,6 +24,7 @@ bench: build # measure the simulator, compression and an update's way on this ma
 	./weir bench sim
 	./weir bench compress
 	./weir bench path
+	./weir bench methods
 
 docs: # check the pages: links, the map of folders, layers, recipes
 	WEIR_TESTS=full go test ./docs

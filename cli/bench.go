@@ -6,6 +6,7 @@ type benchCmd struct {
 	Sim       bench.SimCmd       `cmd:"" help:"Measure the speed and memory of the simulator."`
 	Compress  bench.CompressCmd  `cmd:"" help:"Measure the speed and size of compression."`
 	Path      bench.PathCmd      `cmd:"" help:"Measure every stage of an update, from the client to the next model version."`
+	Methods   bench.MethodsCmd   `cmd:"" help:"Measure the cost of an update and of a compressed version for a large model."`
 	Waterfill bench.WaterfillCmd `cmd:"" help:"Measure the speed of water-filling."`
 	Ingest    bench.IngestCmd    `cmd:"" help:"Measure how many updates per second a cluster commits."`
 	Selection bench.SelectionCmd `cmd:"" help:"Measure client selection among a million clients."`

@@ -133,3 +133,18 @@ func TestBenchSelectionAsJSON(t *testing.T) {
 		t.Errorf("digests %q, want %q", digests, want)
 	}
 }
+
+// The model is the one that release 0.5.0 computes, on any number of cores.
+func TestBenchMethodsAsJSON(t *testing.T) {
+	r := benchJSON(t, "methods", "pipeline", "--n", "1100000", "--reps", "1")[0]
+	if want := "ea206dd818a090add7c564c25d14e4d71b834c25c5bebc6aeb322360cd0c33e8"; r["digest"] != want {
+		t.Errorf("digest %v, want %s", r["digest"], want)
+	}
+	var stages []string
+	for _, s := range r["stages"].([]any) {
+		stages = append(stages, s.(map[string]any)["stage"].(string))
+	}
+	if want := []string{"copy", "encode", "update", "commit", "download", "whole"}; !slices.Equal(stages, want) {
+		t.Errorf("stages %q, want %q", stages, want)
+	}
+}

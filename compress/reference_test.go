@@ -11,7 +11,7 @@ import (
 	"weir/vec"
 )
 
-func TestRoundedBlocksEqualTheirDefinition(t *testing.T) {
+func TestRoundingKernelsEqualTheirDefinition(t *testing.T) {
 	t.Run("float32", checkRoundedBlocks[float32])
 	t.Run("float64", checkRoundedBlocks[float64])
 }
