@@ -59,7 +59,8 @@ func TestLanesChangeNoBit(t *testing.T) {
 					m.Commit(1, rate, 1)
 					checkPublishedVersion(t, m, last.X)
 				}
-				if !bytes.Equal(one.AppendSnapshot(nil), many.AppendSnapshot(nil)) || !slices.Equal(one.sampledGradient, many.sampledGradient) {
+				if !bytes.Equal(one.AppendSnapshot(nil), many.AppendSnapshot(nil)) ||
+					!slices.Equal(one.sampledGradient, many.sampledGradient) {
 					t.Fatalf("version %d depends on the lanes", version)
 				}
 			}
