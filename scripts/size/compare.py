@@ -57,7 +57,7 @@ def extract_release(release: str) -> Path:
     source.mkdir(parents=True, exist_ok=True)
     archive = subprocess.check_output(["git", "archive", COMMITS[release]], cwd=ROOT)
     subprocess.run(["tar", "x", "-C", source], input=archive, check=True)
-    for package in TIMER, "internal/versioncost":
+    for package in TIMER, "internal/versioncost", "internal/forkjoin":
         shutil.rmtree(source / package, ignore_errors=True)
         shutil.copytree(ROOT / package, source / package)
     return source

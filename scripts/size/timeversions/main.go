@@ -13,9 +13,9 @@ import (
 	"runtime"
 
 	"weir/config"
+	"weir/internal/forkjoin"
 	"weir/internal/json"
 	"weir/internal/versioncost"
-	"weir/problem"
 	_ "weir/problem/learn" // the problem of the shipped configs
 )
 
@@ -46,7 +46,7 @@ func printCosts(n, versions int, args []string) error {
 		return err
 	}
 	if m, ok := any(w.Model).(parallelModel); ok {
-		m.UseCores(runtime.GOMAXPROCS(0), problem.Parallel(runtime.GOMAXPROCS(0)))
+		m.UseCores(runtime.GOMAXPROCS(0), forkjoin.RunAll)
 	}
 	result, err := w.Measure(context.Background(), args[0], versions)
 	if err != nil {
