@@ -154,8 +154,8 @@ func (e *electionFilter) mayCampaign(end logPosition) bool {
 	return !e.isLogTooShort(end.Term, end.Index) && (e.disk == nil || e.disk.writeLatency.oldestPendingAge() < diskStallThreshold)
 }
 
-// pause sleeps, and returns false if the server closes meanwhile.
-func (e *electionFilter) pause(d time.Duration) bool {
+// awaitDelay sleeps, and returns false if the server closes meanwhile.
+func (e *electionFilter) awaitDelay(d time.Duration) bool {
 	select {
 	case <-e.closing:
 		return false
@@ -192,7 +192,7 @@ func (e *electionFilter) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
 	}
 	for r.Term = c.Term; ; {
 		if wait := time.Until(e.tieBreaker.findRivalTime(end).Add(e.membership.estimateElectionTime())); wait > 0 &&
-			(!e.pause(wait) || !isCurrent()) {
+			(!e.awaitDelay(wait) || !isCurrent()) {
 			return err
 		}
 		if e.mayCampaign(end) {
@@ -203,7 +203,7 @@ func (e *electionFilter) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
 			e.tieBreaker.forgetRequest(id)
 		}
 		// Raft must see a newer term before its election timeout, or it never catches up.
-		if r.Term > c.Term || !e.pause(pacemakerInterval) || !isCurrent() {
+		if r.Term > c.Term || !e.awaitDelay(pacemakerInterval) || !isCurrent() {
 			return err
 		}
 	}

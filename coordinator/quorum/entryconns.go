@@ -49,7 +49,7 @@ func (p *entryConnPool) takeConn(id raft.ServerID, at raft.ServerAddress) (*entr
 		m, node := p.stream.membership, nodeNameFromServerID(id)
 		for opened := time.Now(); open.Err() == nil; {
 			sleepContext(open, appendRetryInterval)
-			if !m.isLeader() || m.followers.find(node).failureTime.After(opened) {
+			if !m.isLeader() || m.followers.findState(node).failureTime.After(opened) {
 				return
 			}
 		}

@@ -20,13 +20,13 @@ type followerState struct {
 	failureTime time.Time // when the newest failed heartbeat was sent
 }
 
-func (t *followerTable) find(node string) followerState {
+func (t *followerTable) findState(node string) followerState {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.byNode[node]
 }
 
-func (t *followerTable) update(id raft.ServerID, change func(*followerState)) {
+func (t *followerTable) updateState(id raft.ServerID, change func(*followerState)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.byNode == nil {
@@ -54,15 +54,15 @@ func (e *electionFilter) AppendEntries(id raft.ServerID, at raft.ServerAddress, 
 		sent := time.Now()
 		err := e.Network.AppendEntries(id, at, c, r)
 		if err == nil {
-			e.membership.followers.update(id, func(f *followerState) { f.answerTime, f.lastIndex = time.Now(), r.LastLog })
+			e.membership.followers.updateState(id, func(f *followerState) { f.answerTime, f.lastIndex = time.Now(), r.LastLog })
 			return nil
 		}
 		if isHeartbeat(c) {
-			e.membership.followers.update(id, func(f *followerState) { f.failureTime = sent })
+			e.membership.followers.updateState(id, func(f *followerState) { f.failureTime = sent })
 			return err
 		}
 		own := e.raft.Load()
-		if own == nil || !e.pause(appendRetryInterval) {
+		if own == nil || !e.awaitDelay(appendRetryInterval) {
 			return err
 		}
 		committed := own.CommitIndex() // of the request's term, if the following check passes

@@ -27,7 +27,7 @@ func (s *Server) TransferLeadership() {
 func (s *Server) hasReachableVoter() bool {
 	return slices.ContainsFunc(listVoters(s.raft), func(v raft.Server) bool {
 		node := nodeNameFromServerID(v.ID)
-		f := s.membership.followers.find(node)
+		f := s.membership.followers.findState(node)
 		return node != s.cfg.Node && !f.failureTime.After(f.answerTime)
 	})
 }

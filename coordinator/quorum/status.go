@@ -77,7 +77,7 @@ func (s *Server) FindLeaderCommitIndex() uint64 {
 
 // FindLastAnswer returns when a node last answered this node's heartbeats, or zero if it never did.
 func (s *Server) FindLastAnswer(node string) time.Time {
-	return s.membership.followers.find(node).answerTime
+	return s.membership.followers.findState(node).answerTime
 }
 
 // IsInContact reports whether raft has heard from a node within the heartbeat timeout. Followers hear only their leader.

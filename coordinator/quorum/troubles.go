@@ -32,7 +32,7 @@ func (s *Server) FindTroubles() Troubles {
 	var lagging []string
 	for _, v := range listVoters(s.raft) {
 		node := nodeNameFromServerID(v.ID)
-		if f := s.membership.followers.find(node); time.Since(f.answerTime) < peerTimeout && f.lastIndex < due {
+		if f := s.membership.followers.findState(node); time.Since(f.answerTime) < peerTimeout && f.lastIndex < due {
 			lagging = append(lagging, node)
 		}
 	}
