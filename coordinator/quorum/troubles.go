@@ -37,7 +37,8 @@ func (s *Server) FindTroubles() Troubles {
 		}
 	}
 	if len(lagging) > 0 {
-		t.Lag = fmt.Sprintf("the log of %s is more than %v behind, so the loss of another node may stop the cluster: check its link, disk and load",
+		t.Lag = fmt.Sprintf("the log of %s is more than %v behind, so the loss of another node may stop the cluster: "+
+			"check its disk and load, and its link and the leader's",
 			strings.Join(lagging, " and "), maxVoterLag)
 	}
 	return t

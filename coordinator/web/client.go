@@ -107,7 +107,9 @@ func (s *Status) isNewerThan(o *Status) bool {
 	if known := s.Leader != ""; known != (o.Leader != "") {
 		return known
 	}
-	return cmp.Or(cmp.Compare(s.reporterTerm(), o.reporterTerm()), cmp.Compare(s.Version, o.Version)) > 0
+	// A node that lags reports the leader's version, but its own counts and metrics.
+	return cmp.Or(cmp.Compare(s.reporterTerm(), o.reporterTerm()), cmp.Compare(s.Version, o.Version),
+		cmp.Compare(s.Updates.Committed, o.Updates.Committed)) > 0
 }
 
 // reporterTerm returns the raft term of the node that reported s.

@@ -79,3 +79,10 @@ func TestLearnWhatTheLeaderKnows(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 }
+
+func TestALaggingNodesStatusIsNotTheNewest(t *testing.T) {
+	lagging, current := Status{Version: 9}, Status{Version: 9}
+	if current.Updates.Committed = 18; !current.isNewerThan(&lagging) || lagging.isNewerThan(&current) {
+		t.Error("of two nodes that report the leader's version, the one with fewer updates is chosen")
+	}
+}
