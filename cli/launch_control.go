@@ -45,6 +45,7 @@ func (c *launchStartCmd) Run(ctx context.Context, term console.Terminal) error {
 		if advice := adviseAfterFailedLaunch(l); advice != "" && l.ReadResults().IsFinal {
 			return console.Usagef("%s has failed; %s", l.Name, advice)
 		}
+		warnOfUnsentEdits(term, l)
 		return startLaunch(ctx, term, l, b)
 	})
 }
@@ -156,7 +157,10 @@ func (c *launchFetchCmd) reportOutcome(
 		return outcome
 	}
 	out, err := c.fetchResults(ctx, term, l, b, stage)
-	if launch.PrintTrainerErrors(term.Err, out); err != nil || l.Kind == launch.KubernetesSweep {
+	if !l.IsUpdated || outcome != nil || adviseAfterFailedLaunch(l) != "" { // otherwise the logs have the errors that were corrected
+		launch.PrintTrainerErrors(term.Err, out)
+	}
+	if err != nil || l.Kind == launch.KubernetesSweep {
 		return errors.Join(outcome, err)
 	}
 	loaded, err := record.Open(out)

@@ -3,10 +3,12 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/cli/internal/launch"
 	"weir/cli/internal/runfolder"
 	"weir/internal/words"
@@ -48,7 +50,11 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 			return err
 		}
 		fmt.Fprintf(term.Err, "weir: %s; the run keeps its config\n", notice)
-		return startLaunch(ctx, term, l, b)
+		err = startLaunch(ctx, term, l, b)
+		if undone := (*launch.UndoneError)(nil); errors.As(err, &undone) { // only the start was undone
+			return fmt.Errorf("%w\nthe launch has the new code, but does not run: correct the error, and repeat this command", undone.Cause)
+		}
+		return err
 	})
 }
 
@@ -98,6 +104,20 @@ func recordLaunchedCode(l *launch.Launch) error {
 		return err
 	}
 	return runfolder.RecordClusterCode(context.Background(), l.Dir, cfg, false, nil)
+}
+
+// warnOfUnsentEdits names the source files that differ from the launch's.
+func warnOfUnsentEdits(term console.Terminal, l *launch.Launch) {
+	cfg, err := l.LoadSourceConfig()
+	code, codeErr := record.ReadCode(l.Dir)
+	if err != nil || codeErr != nil || len(code.Revisions) == 0 {
+		return
+	}
+	sources, _ := record.HashPrograms(cfg)
+	if edited := sources.ListChanged(code.Newest().Sources); len(edited) > 0 {
+		fmt.Fprintf(term.Err, "weir: the launch lacks your edits of %s; once it has failed or is paused, %s sends them\n",
+			display.ReplaceUnprintable(words.ShortList(edited)), l.FormatCommand("update"))
+	}
 }
 
 func copyCodeRecord(from, to string) error {

@@ -46,6 +46,10 @@ class SSH(Sequence):
         marker.unlink()
 
     def cut(self) -> None:
+        node = next(self.lab.lab.glob(f"home/*/weir-launches/{self.name}-*/node-0.pid"))
+        self.lab.run(f"ssh {node.parents[2].name} kill -9 {int(node.read_text())}")
+        retry(lambda: self.weir("status", says="starts it"))  # and any wait continues
+        self.weir("start")
         n, began = self.random.choice(self.machines), time.time()
         self.lab.control("cut", n)
         self.weir("status", fails=None, says=f"does not answer: gpu{n}")

@@ -133,7 +133,8 @@ class Sequence(ABC):
         self.weir("wait", fails=True, says="weir launch start")
         self.delete()
         assert self.read_disks() == rounds, "a paused run trains"
-        self.weir("start")
+        is_edited = bool({"edit", "fail_and_update"} & set(self.history))
+        assert ("lacks your edits of train.py" in self.weir("start")) == is_edited
 
     def fail_and_update(self) -> None:
         """Lets the trainer meet an error, and continues the run with corrected code."""

@@ -115,8 +115,14 @@ func undoChange(ctx context.Context, cause error, undo func(context.Context) err
 	if err := undo(ctx); err != nil {
 		return fmt.Errorf("%w\nundoing the change has failed too; start continues the run: %w", cause, err)
 	}
-	return fmt.Errorf("%w\nthe change is undone", cause)
+	return &UndoneError{cause}
 }
+
+// UndoneError is the error of a start or a resize that has left the run as it was.
+type UndoneError struct{ Cause error }
+
+func (e *UndoneError) Error() string { return e.Cause.Error() + "\nthe change is undone" }
+func (e *UndoneError) Unwrap() error { return e.Cause }
 
 // FormatCommand returns the command with this verb for the launch.
 func (l *Launch) FormatCommand(verb string) string {

@@ -148,6 +148,14 @@ func (in inspection) describeProcess(s processState) (phase, string) {
 	return phaseFailed, s.ID + " does not run: it has failed with exit status " + s.status + s.logEnd
 }
 
+// hasBrokenWorker reports whether a worker has failed. Unlike a node, it has no replicas.
+func (in inspection) hasBrokenWorker() bool {
+	return slices.ContainsFunc(in, func(s processState) bool {
+		p, _ := in.describeProcess(s)
+		return p == phaseFailed && s.Role == workerRole
+	})
+}
+
 // listInPhases returns a sentence for each process in one of these phases.
 func (in inspection) listInPhases(phases ...phase) (sentences []string) {
 	for _, s := range in {

@@ -183,7 +183,7 @@ func (s *sshBackend) Observe(ctx context.Context) (State, error) {
 	stuckTime := s.stuck.measureDuration(isStuck || isIdle)
 	switch failure := in.findInPhases(phaseFailed); {
 	case hasEnded && (isIdle || lingerTime > lingerTimeout):
-		if state.Stage = Finished; failure != nil && !in.hasRunFailed() { // the record says why a run has failed
+		if state.Stage = Finished; in.hasBrokenWorker() && !in.hasRunFailed() { // the record says why a run has failed
 			state.Stage, state.Why = Failed, failure.Error()
 		}
 	case hasEnded || state.Status != nil && state.Status.Stopped != "":
@@ -191,7 +191,7 @@ func (s *sshBackend) Observe(ctx context.Context) (State, error) {
 			state.Notes = append(state.Notes,
 				"the run has ended; waiting up to a minute for "+words.ShortList(listIDs(in.selectProcesses(isAlive))))
 		}
-	case failure != nil:
+	case failure != nil && (isStuck || in.hasBrokenWorker()):
 		state.Stage, state.Why = Failed, failure.Error()+resume
 	case isIdle && in.findInPhases(phaseStopped) != nil:
 		state.Stage, state.Why = Failed, s.Name+" is paused: continue with "+s.FormatCommand("start")
@@ -204,7 +204,7 @@ func (s *sshBackend) Observe(ctx context.Context) (State, error) {
 				s.FormatCommand("start"), s.FormatCommand("scale")))
 		}
 		for _, p := range in {
-			if phase, _ := in.describeProcess(p); phase == phaseKilled || phase == phaseStopped {
+			if phase, _ := in.describeProcess(p); phase >= phaseStopped {
 				state.Notes = append(state.Notes, fmt.Sprintf("%s on %s does not run: %s starts it", p.ID, p.Machine,
 					s.FormatCommand("start")))
 			}
