@@ -59,7 +59,7 @@ var others = []other{
 // forms are the commands that run in another form: they end sooner, or while the page continues.
 var forms = []form{
 	{"README", `go run \./cmd/weir (.*)`, `go install ./cmd/weir; weir $1`},
-	{"README", `weir sweep quickstart .*`, `$0 --seeds 1 --set stop.time=5s`},
+	{"README", `weir sweep quickstart\.yaml .*`, `$0 --seeds 1 --set stop.time=5s`},
 	{"README", `weir sim train-thin-links\.yaml`, `$0 --set stop.versions=2 --set 'problem={kind: learn}'`}, // docs/thin-links has torch
 	{"README", `weir up pipeline`, `$0 --set stop.versions=10`},
 	{"", `go build -o weir .*`, `go build -o "$$PWD/weir" ./cmd/weir`},
