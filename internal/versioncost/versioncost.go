@@ -1,5 +1,5 @@
 // Package versioncost times the arithmetic of a run's updates and versions, for weir bench methods.
-// It uses only what release 0.5.0 has, because scripts/size/compare.py also builds it in that release.
+// It uses only what release 0.5.0 has, because scripts/size/cputime.py also builds it in that release.
 package versioncost
 
 import (

@@ -1,7 +1,7 @@
 """Compares the processor time of this tree with that of releases, by turns.
 
-    python scripts/size/compare.py              # all workloads
-    python scripts/size/compare.py pipeline --turns 9
+    python scripts/size/cputime.py              # all workloads
+    python scripts/size/cputime.py pipeline --turns 9
 
 It fails if the median ratio of a workload exceeds its limit, or if the builds compute different
 models. It needs Go, the history of the repository, and an idle machine.
