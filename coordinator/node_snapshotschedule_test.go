@@ -58,6 +58,8 @@ func TestSnapshotScheduleFollowsTheMeasuredTime(t *testing.T) {
 		take := func(kind string) func() error {
 			return func() error {
 				time.Sleep(time.Second)
+				s.mu.Lock()
+				defer s.mu.Unlock()
 				s.recordSnapshotLocked()
 				taken = kind
 				return nil
@@ -75,9 +77,11 @@ func TestSnapshotScheduleFollowsTheMeasuredTime(t *testing.T) {
 			{0, snapshotThresholdBytes / 2, "compacts"},
 			{0, 1, ""},
 		} {
+			s.mu.Lock()
 			taken = ""
 			s.applyTime += time.Duration(c.seconds) * time.Second
 			s.recordEntryLocked(c.bytes, s.readProgressLocked(), false)
+			s.mu.Unlock()
 			time.Sleep(time.Minute)
 			if synctest.Wait(); taken != c.want {
 				t.Errorf("%+v: the snapshot is %q", c, taken)

@@ -1,4 +1,4 @@
-# The workload dense-cluster of compare.py: synchronous rounds without training or compression.
+# The workload dense-cluster of cputime.py: synchronous rounds without training or compression.
 problem: {kind: none, dim: 5000000}
 clients: {count: 4, concurrency: 4, speed: {kind: fixed, median: 1ms}, link: {}}
 aggregate: {kind: fedavg}

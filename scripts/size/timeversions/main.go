@@ -1,4 +1,4 @@
-// Timeversions prints the costs of weir bench methods for any config, as JSON. The script compare.py
+// Timeversions prints the costs of weir bench methods for any config, as JSON. The script cputime.py
 // builds it in this tree and in a release.
 //
 //	timeversions [-n PARAMETERS] [-versions COUNT] CONFIG [KEY=VALUE ...]
