@@ -86,8 +86,8 @@ func TestSiteInABrowser(t *testing.T) {
 		name, page, scheme, shows string
 		width                     int64
 	}{
-		{"start", "/", "light", `img[src$="run.svg"]`, 1400},
-		{"phone", "/", "dark", `img[src$="asynchrony.svg"]`, 400},
+		{"start", "/", "light", `img[src$="report.png"]`, 1400},
+		{"phone", "/", "dark", `img[src$="report.png"]`, 400},
 		{"architecture", "/docs/architecture.html", "dark", `img[src$="service.svg"]`, 1400},
 		{"formulas", "/docs/adaptive-policy.html", "light", "math mfrac", 1400},
 	} {
