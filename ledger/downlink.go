@@ -57,7 +57,7 @@ func (m *Model[T]) applySparseStep(next, last *Version[T], rate, statisticsRate 
 		vec.Copy(next.X, last.X)
 	}
 	d, l := m.downlink, &m.lanes.all[0]
-	l.cursor.seek(&m.sum, 0)
+	l.cursor.moveToCoordinate(&m.sum, 0)
 	takeTile := func(lo, hi int) []T { return m.takeGradientTile(l, lo, hi) }
 	frames, err := l.encoder.Move(d.frames[:0], compress.ID{Seq: next.Number}, next.X, takeTile, rate, statisticsRate)
 	d.frames = frames

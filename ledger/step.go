@@ -46,7 +46,7 @@ func (m *Model[T]) takeGradientTile(l *lane[T], lo, hi int) []T {
 type gradientPass[T vec.Float] struct{}
 
 func (gradientPass[T]) runLane(m *Model[T], l *lane[T]) {
-	l.cursor.seek(&m.sum, l.lo)
+	l.cursor.moveToCoordinate(&m.sum, l.lo)
 	for lo, hi := l.lo, 0; lo < l.hi; lo = hi {
 		hi = m.findTileEnd(lo, l.hi)
 		m.takeGradientTile(l, lo, hi)
@@ -60,7 +60,7 @@ type linearStep[T vec.Float] struct {
 }
 
 func (s *linearStep[T]) runLane(m *Model[T], l *lane[T]) {
-	l.cursor.seek(&m.sum, l.lo)
+	l.cursor.moveToCoordinate(&m.sum, l.lo)
 	factor, finite := s.factor, true
 	for lo, hi := l.lo, 0; lo < l.hi; lo = hi {
 		hi = m.findTileEnd(lo, l.hi)

@@ -65,7 +65,7 @@ func (s *windowSum[T]) add(frames []compress.Frame, weight T) {
 func (s *windowSum[T]) materialise() []T {
 	s.ensureWritable()
 	s.hasDenseSum = true
-	s.cursor.seek(s, 0)
+	s.cursor.moveToCoordinate(s, 0)
 	for lo := 0; len(s.deferredUpdates) > 0 && lo < len(s.denseSum); lo += tileLen {
 		s.cursor.addDeferredTo(s.denseSum[lo:min(lo+tileLen, len(s.denseSum))], lo)
 	}
@@ -125,7 +125,7 @@ func (s *windowSum[T]) shallowCopy() windowSum[T] {
 // only during the call.
 func (s *windowSum[T]) forEachTile(do func([]T) error) error {
 	piece := make([]T, min(tileLen, s.codec.Dim()))
-	s.cursor.seek(s, 0)
+	s.cursor.moveToCoordinate(s, 0)
 	for lo := 0; lo < s.codec.Dim(); lo += tileLen {
 		piece = piece[:min(tileLen, s.codec.Dim()-lo)]
 		clear(piece)
@@ -146,8 +146,8 @@ type sumCursor[T vec.Float] struct {
 	scratch []T                  // all zeros between uses
 }
 
-// seek makes lo the first coordinate of the next tile.
-func (c *sumCursor[T]) seek(s *windowSum[T], lo int) {
+// moveToCoordinate makes lo the first coordinate of the next tile.
+func (c *sumCursor[T]) moveToCoordinate(s *windowSum[T], lo int) {
 	c.readers = slices.Grow(c.readers[:0], len(s.deferredUpdates))[:len(s.deferredUpdates)]
 	for i, w := range s.deferredUpdates {
 		c.readers[i].Reset(w.Frames, w.weight)

@@ -67,7 +67,7 @@ func TestWindowSum(t *testing.T) {
 			if sum.hasDenseSum {
 				sum.ensureWritable()
 			}
-			sum.cursor.seek(&sum, 0)
+			sum.cursor.moveToCoordinate(&sum, 0)
 			for lo := 0; lo < dim; lo += tileLen {
 				part := sum.cursor.takeTile(&sum, lo, min(lo+tileLen, dim))
 				if !slices.Equal(part, want[lo:lo+len(part)]) {

@@ -28,7 +28,7 @@ func (s *Server) FindTroubles() Troubles {
 		s.commits = nil
 		return t
 	}
-	due := s.commits.advance(s.raft.CommitIndex())
+	due := s.commits.recordPoll(s.raft.CommitIndex())
 	var lagging []string
 	for _, v := range listVoters(s.raft) {
 		node := nodeNameFromServerID(v.ID)
@@ -47,8 +47,8 @@ func (s *Server) FindTroubles() Troubles {
 // commitHistory holds a leader's commit index at its recent polls, oldest first.
 type commitHistory []uint64
 
-// advance adds a poll, and returns the commit index of maxVoterLag ago, or 0.
-func (h *commitHistory) advance(committed uint64) (due uint64) {
+// recordPoll adds a poll, and returns the commit index of maxVoterLag ago, or 0.
+func (h *commitHistory) recordPoll(committed uint64) (due uint64) {
 	if *h = append(*h, committed); len(*h) > int(maxVoterLag/PollInterval) {
 		due, *h = (*h)[0], (*h)[1:]
 	}

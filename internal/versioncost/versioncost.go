@@ -85,7 +85,7 @@ func (w *Workload) Measure(ctx context.Context, name string, versions int) (Resu
 	if len(w.Model.Delta()) > 0 && !slices.Equal(w.downloaded, w.Model.Newest().X) {
 		return Result{}, errors.New("the downloaded model differs from the server's: please report this bug")
 	}
-	return Result{name, len(w.noise), w.Model.Digest(), w.watch.summarise()}, nil
+	return Result{name, len(w.noise), w.Model.Digest(), w.watch.summariseStages()}, nil
 }
 
 func (w *Workload) makeVersion() (err error) {
@@ -155,8 +155,8 @@ func (s *stopwatch) timeStage(name string, run func()) {
 	t.wall, t.cpu = append(t.wall, time.Since(began)), append(t.cpu, readCPUTime()-used)
 }
 
-// summarise returns the medians. The first stage is the unit of Copies.
-func (s stopwatch) summarise() (stages []Stage) {
+// summariseStages returns the medians. The first stage is the unit of Copies.
+func (s stopwatch) summariseStages() (stages []Stage) {
 	for _, t := range s {
 		cpu := findMedian(t.cpu)
 		stages = append(stages, Stage{t.name, findMedian(t.wall), cpu, float64(cpu) / float64(max(1, findMedian(s[0].cpu)))})
