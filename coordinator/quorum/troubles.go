@@ -91,5 +91,5 @@ func (h *electionHistory) describeRepeats(node string) string {
 		cause = h.cause
 	}
 	return fmt.Sprintf("%s has seen %d elections within %.0f minutes; %s", node, minRepeatedElections, electionWindow.Minutes(),
-		cmp.Or(cause, "the leaders stepped down: see their logs"))
+		cmp.Or(cause, "it knows no cause: see the other nodes' logs"))
 }
