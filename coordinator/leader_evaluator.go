@@ -27,6 +27,10 @@ type evaluator[T vec.Float] struct {
 	statusView     *atomic.Pointer[statusView]
 	readParameters func(v *ledger.Version[T]) ([]T, error)
 
+	// isFinished says that the record is final. A failed run ends without the evaluation in progress,
+	// whose result is then dropped. Only the leader loop accesses the field.
+	isFinished bool
+
 	mu            *sync.Mutex // node.mu, which guards the fields below
 	queue         *evaluationQueue[T]
 	releaseLocked func(v *ledger.Version[T]) // takes over an evaluated version
@@ -79,6 +83,10 @@ func (r *evaluator[T]) runLoop(ctx context.Context) {
 
 // propose proposes the results of the version that is being evaluated. counts and clients may be nil.
 func (r *evaluator[T]) propose(ctx context.Context, metrics problem.Metrics, counts *classify.Counts, clients []problem.Own) error {
+	if r.isFinished {
+		r.loop.withLockedState(func(s *replica.State[T]) { r.queue.cancelAllLocked(s.Model) })
+		return nil
+	}
 	e, rules := r.queue, r.statusView.Load().genesis.Rules
 	var version uint64
 	r.loop.withLockedState(func(*replica.State[T]) { version = e.current.Number })
@@ -107,6 +115,9 @@ func (r *evaluator[T]) propose(ctx context.Context, metrics problem.Metrics, cou
 
 // proposeFailure stops the run, and gives up its remaining evaluations.
 func (r *evaluator[T]) proposeFailure(ctx context.Context, version uint64, why string) error {
+	if r.isFinished {
+		return nil
+	}
 	r.loop.withLockedState(func(s *replica.State[T]) {
 		r.queue.cancelAllLocked(s.Model)
 		r.queue.lastQueuedVersion, r.queue.lastEvaluatedVersion = math.MaxInt64, math.MaxInt64

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"errors"
 	"reflect"
 	"sync/atomic"
 	"testing"
@@ -31,5 +32,17 @@ func TestEvaluatorProposesTheCurrentVersion(t *testing.T) {
 	}
 	if released != version || queue.current != nil || !queue.isEvaluatedLocked(3) {
 		t.Errorf("released %v, with the queue %+v", released, queue)
+	}
+}
+
+func TestAnEvaluationThatOutlastsTheRunIsDropped(t *testing.T) {
+	l := newTestLeader(t, loadConfig(t, fuzzedRun, "evaluate.every=1", "compress.feedback=none"))
+	applyUpdates(t, l.n)
+	r, loop := l.evaluator, &recordingLoop{state: l.n.state}
+	version := r.queue.takeVersionLocked().Number
+	r.loop, r.isFinished = loop, true
+	err := errors.Join(r.propose(t.Context(), problem.Metrics{{Name: "loss"}}, nil, nil), r.proposeFailure(t.Context(), version, "typo"))
+	if err != nil || len(loop.proposed) > 0 || r.queue.takeVersionLocked() != nil {
+		t.Errorf("proposed %+v, with the queue %+v: %v", loop.proposed, r.queue, err)
 	}
 }

@@ -116,7 +116,7 @@ func (l *leader[T]) proposeProgress(ctx context.Context) error {
 	case lacksEvaluation:
 		l.n.log.Warn("skipping the final evaluation: no workers are left")
 	}
-	l.finishProposed = true
+	l.finishProposed, l.evaluator.isFinished = true, true
 	l.observer.finish()
 	if err := l.proposePendingEntries(ctx); err != nil {
 		return err

@@ -130,7 +130,7 @@ func (s *swarmLab) loadConfig(t *testing.T, sets ...string) config.Config {
 		t.Fatal(err)
 	}
 	if w, isWards := cfg.Problem.Config.(wards); isWards {
-		w.Typo = s.typo
+		w.Typo, w.EvalMs = s.typo, s.plan.EvalMs
 		cfg.Problem.Config = w
 	}
 	if cfg.Selection.UsesProgram() && s.plan.Typo == "select" {

@@ -22,7 +22,8 @@ type wards struct {
 	Rounds     int `yaml:"script_rounds" doc:"rounds of the script of client 0; 0 for no end"`
 	MoreRounds int `yaml:"more_rounds" doc:"further rounds of each next client"`
 
-	Typo *typo // may be nil
+	Typo   *typo // may be nil
+	EvalMs int   // the duration of an evaluation
 }
 
 const (
@@ -108,5 +109,6 @@ func (p openWards) EvaluateClient(ctx context.Context, _ int, x []float32) (prob
 }
 
 func (p openWards) Evaluate(_ context.Context, x []float32, _ problem.Each) (problem.Metrics, error) {
+	sleepMs(p.EvalMs)
 	return problem.Metrics{{Name: "variance", Value: float64(x[p.Dim-2])}}, p.Typo.check("evaluate", 0)
 }
