@@ -93,3 +93,29 @@ func digest(t *testing.T, dir string) string {
 	}
 	return loaded.Summary.ModelDigest
 }
+
+// An extension begins at the last checkpoint, so one that ends early has an older model than the run had.
+func TestAnUnfinishedExtensionKeepsTheFinalModel(t *testing.T) {
+	display.ProgressLineInterval = 0
+	dir, quiet := filepath.Join(t.TempDir(), "run"), console.Terminal{Out: io.Discard, Err: io.Discard}
+	args := []string{"sim", "quickstart", "--out", dir, "--set", "stop.versions=30", "--set", "checkpoint.every=1h", "--set", "evaluate.every=1"}
+	status := run(args, quiet)
+	final, err := os.ReadFile(filepath.Join(dir, "model.safetensors"))
+	if status != exitOK || err != nil {
+		t.Fatal(status, err)
+	}
+	backup := filepath.Join(dir, record.ModelBackupFile)
+	for _, version := range []string{"version 4 ", "version 16 "} {
+		ctx, cancel := context.WithCancel(t.Context())
+		extension := simCmd{Resume: dir, Set: []string{"stop.versions=40"}}
+		if err := extension.Run(ctx, console.Terminal{Out: io.Discard, Err: interrupter{version, cancel}}); !errors.Is(err, errAlreadyReported) {
+			t.Fatalf("interrupted at %s: %v", version, err)
+		}
+		if kept, err := os.ReadFile(backup); err != nil || string(kept) != string(final) {
+			t.Fatalf("interrupted at %s, the final model is lost: %v", version, err)
+		}
+	}
+	if status := run([]string{"sim", "--resume", dir}, quiet); status != exitOK || exists(backup) {
+		t.Errorf("the finished extension: exit status %d; has a backup: %v", status, exists(backup))
+	}
+}

@@ -45,10 +45,7 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	}
 	notify := func(line string) { opt.Warn(errors.New(line)) }
 	if code := measureCode(ctx, j.Config, j.CallerCode); j.resumed {
-		opt.Resumed = func(version uint64) error {
-			code.AfterVersion = version
-			return recordResumedCode(j.Dir, code, notify)
-		}
+		opt.Resumed = j.newResumeHook(code, notify)
 	} else if err := recordFirstCode(j.Dir, code); err != nil {
 		return nil, simulate.Result{}, j.discardUnstartedRun(err)
 	}
@@ -77,6 +74,7 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	var diverged *simulate.DivergedError
 	interrupted := errors.Is(err, context.Canceled)
 	finish = cmp.Or(finish, record.CopyModelCompanions(j.Dir))
+	j.settleModelBackup(err == nil && finish == nil, notify)
 	if errors.Is(err, trainer.ErrTrainingLost) { // the run cannot be resumed: its clients have finished
 		return nil, result, errors.New(err.Error() + "\n  its record is in " + j.Dir) // unwrapped, for exit status 1
 	}
@@ -94,6 +92,29 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 		trainer.RemoveKeptFiles(opt.Machine.Logs)
 	}
 	return loaded, result, err
+}
+
+// newResumeHook returns the function that prepares the folder once the checkpoint has been restored.
+func (j *Run) newResumeHook(code record.Revision, notify func(string)) func(version uint64) error {
+	stoppedBy, _ := record.StoppedBy(j.Dir) // already read without error by checkResumable
+	return func(version uint64) error {
+		if stoppedBy != "" {
+			if err := record.BackUpModel(j.Dir); err != nil {
+				return err
+			}
+		}
+		code.AfterVersion = version
+		return recordResumedCode(j.Dir, code, notify)
+	}
+}
+
+// settleModelBackup removes the backup of an extended run that has finished, and names that of any other.
+func (j *Run) settleModelBackup(hasFinished bool, notify func(string)) {
+	if hasFinished {
+		os.Remove(filepath.Join(j.Dir, record.ModelBackupFile)) //nolint:errcheck // most runs have none
+	} else if PathExists(j.Dir, record.ModelBackupFile) {
+		notify("the model with which the run had finished is kept as " + filepath.Join(j.Dir, record.ModelBackupFile))
+	}
 }
 
 // ListNewWarnings returns the warnings of a summary that were not shown during the run.
