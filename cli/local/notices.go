@@ -43,6 +43,8 @@ func (n *notifier) handleEvent(name string, e supervise.Event) {
 			n.lastDiskFullNotice = time.Now()
 			n.notify(fmt.Sprintf("%s cannot write: the disk of %s is full: make room there, and the run continues", name, n.runDir))
 		}
+	case supervise.Crashed:
+		n.notify(fmt.Sprintf("%s has crashed (%s): restarting it", name, e.Error))
 	case supervise.TrainerError:
 		n.showTrainerErrorLocked(name, e)
 	case supervise.Capacity, supervise.HarmfulSetting: // all nodes, and all workers, say about the same

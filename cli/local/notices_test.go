@@ -10,7 +10,7 @@ import (
 )
 
 // A trainer's error reaches the terminal once, with its details, and so does a full disk.
-func TestComplaints(t *testing.T) {
+func TestEventsBecomeNotices(t *testing.T) {
 	var shown []string
 	n := notifier{runDir: "run", notify: func(text string) { shown = append(shown, text) }}
 	fail := func(client int, why string) {
@@ -22,9 +22,10 @@ func TestComplaints(t *testing.T) {
 	n.handleEvent("w", supervise.Event{Kind: "of a later release", Message: "ignored"})
 	n.handleEvent("w", supervise.Event{Kind: supervise.DiskFull})
 	n.handleEvent("w", supervise.Event{Kind: supervise.DiskFullExit})
+	n.handleEvent("w", supervise.Event{Kind: supervise.Crashed, Error: "signal: killed"})
 	want := []string{
 		"w: client 1 failed: KeyError: 'y'\n  File", "w: setup hangs",
-		"w cannot write: the disk of run is full: make room there, and the run continues",
+		"w cannot write: the disk of run is full: make room there, and the run continues", "w has crashed (signal: killed): restarting it",
 	}
 	if !slices.Equal(shown, want) {
 		t.Errorf("got %q, want %q", shown, want)

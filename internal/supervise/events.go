@@ -42,6 +42,8 @@ const (
 	Capacity EventKind = "capacity"
 	// HarmfulSetting says that a setting is harming the run, which its user may want to stop.
 	HarmfulSetting EventKind = "harmful_setting"
+	// Crashed comes from the supervisor itself. It is about to restart a process that a signal or a panic has ended.
+	Crashed EventKind = "crashed"
 
 	// The Go runtime ends a process that panics with status 2, which is also ExitPermanent. These
 	// two events tell the cases apart. The Monitor consumes them.

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 )
 
 // With SUPERVISE_TEST_CHILD set, the test binary is a child that behaves as its argument says.
@@ -110,14 +109,6 @@ func TestPIDFile(t *testing.T) {
 	check("a parent that died right after the start", orphan, err)
 }
 
-// An older release leaks the pipe to its own children, which may outlive it.
-func TestExitDoesNotWaitForALeakedPipe(t *testing.T) {
-	start := time.Now()
-	if exit, _ := monitor(t, t.TempDir(), "sh", "-c", "sleep 10 &"); exit.Code != 0 || time.Since(start) > 9*time.Second {
-		t.Errorf("%+v after %v", exit, time.Since(start))
-	}
-}
-
 func TestGroupRestartsCrashesButNotInvalidCommands(t *testing.T) {
 	t.Setenv("SUPERVISE_TEST_CHILD", "1")
 	dir := t.TempDir()
@@ -139,5 +130,24 @@ func TestGroupRestartsCrashesButNotInvalidCommands(t *testing.T) {
 	}
 	if log, _ := os.ReadFile(g.LogPath("b")); string(log) != "weir: bad config\n" || len(g.PIDs()) > 0 {
 		t.Errorf("log %q, PIDs %v", log, g.PIDs())
+	}
+}
+
+// The child keeps the pipe until the test's folder is removed, so waiting for it would never end.
+func TestExitDoesNotWaitForALeakedPipe(t *testing.T) {
+	dir := t.TempDir()
+	if exit, _ := monitor(t, dir, "sh", "-c", `while [ -d "$0" ]; do sleep 1; done &`, dir); exit.Code != 0 {
+		t.Errorf("%+v", exit)
+	}
+}
+
+// A process that exits with an error has explained itself. One that is killed has not.
+func TestOnlyACrashIsReported(t *testing.T) {
+	dir := t.TempDir()
+	var events []Event
+	g := &Group{executable: "sh", logDir: dir, pids: map[string]int{}, OnEvent: func(_ string, e Event) { events = append(events, e) }}
+	err := g.Run(t.Context(), "worker", 0, "-c", `mkdir "$0/first" && kill -9 $$; mkdir "$0/second" && exit 1; exit 0`, dir)
+	if err != nil || len(events) != 1 || events[0] != (Event{Kind: Crashed, Error: "signal: killed"}) {
+		t.Errorf("%+v, %v", events, err)
 	}
 }

@@ -65,6 +65,9 @@ func (g *Group) Run(ctx context.Context, name string, nice int, args ...string) 
 			return nil
 		case <-time.After(delay):
 		}
+		if g.OnEvent != nil && (exit.Code < 0 || exit.Panicked) && !exit.DiskFull {
+			g.OnEvent(name, Event{Kind: Crashed, Error: runErr.Error()})
+		}
 	}
 }
 
