@@ -125,7 +125,7 @@ func checkDeterminism[T vec.Float](ctx context.Context, cfg config.Config, on pr
 	fmt.Fprintf(out, "%d tensors: %d parameters, %d averaged statistics; %d clients\n", len(p.Tensors), sizes[problem.Param],
 		sizes[problem.Mean], p.Clients())
 	if node := coordinator.EstimateNeed(cfg, p.Dim); node.IsNotable() {
-		fmt.Fprintf(out, "%v\n%v\n", node, worker.EstimateNeed[T](cfg, p.Dim, 1, 1))
+		fmt.Fprintf(out, "%v\n%v\n", node, worker.EstimateNeed(cfg, p.Dim, 1, 1))
 	}
 	if text := simulate.DescribeNeed[T](cfg, p.Dim); text != "" {
 		fmt.Fprintln(out, text)

@@ -4,11 +4,11 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"weir/config"
 	"weir/record"
 
+	"weir/internal/suite"
 	_ "weir/problem/waterfill"
 )
 
@@ -66,7 +66,7 @@ func TestRunOfRefusalsEnds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, end := context.WithTimeout(t.Context(), time.Minute) // only a run that never ends takes as long
+		ctx, end := context.WithTimeout(t.Context(), suite.HangTimeout)
 		if _, err := Run(ctx, cfg, Options{}); err == nil || !strings.Contains(err.Error(), "raise aggregate.max_norm") {
 			t.Errorf("%s: %v", policy, err)
 		}

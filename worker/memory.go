@@ -148,7 +148,14 @@ func maxMemoryBytes[T vec.Float](run *config.Config, dim, clients, cores int) in
 // EstimateNeed returns the memory and the disk space that a worker needs for a model of dim
 // parameters, if it hosts that many clients and trains on that many cores. Like MaxMemoryBytes, it
 // excludes the data, the clients' states, and whatever trains.
-func EstimateNeed[T vec.Float](run config.Config, dim, clients, cores int) capacity.Need {
+func EstimateNeed(run config.Config, dim, clients, cores int) capacity.Need {
+	if run.Problem.Float64() {
+		return estimateNeed[float64](run, dim, clients, cores)
+	}
+	return estimateNeed[float32](run, dim, clients, cores)
+}
+
+func estimateNeed[T vec.Float](run config.Config, dim, clients, cores int) capacity.Need {
 	model, feedback := int64(dim)*int64(vec.Size[T]()), int64(compress.CountClientVectors(run.Compress.Feedback))
 	update := model
 	if codec, err := compress.NewCodec[T](run.Compress, dim, run.Seed); err == nil {
@@ -166,7 +173,7 @@ func EstimateNeed[T vec.Float](run config.Config, dim, clients, cores int) capac
 
 // checkCapacity says what the run needs, and returns an error if this machine is too small for it.
 func checkCapacity[T vec.Float](cfg *Config, dim int) error {
-	machine, need := capacity.Measure(cfg.Dir), EstimateNeed[T](cfg.Run, dim, len(cfg.Clients), cfg.Cores)
+	machine, need := capacity.Measure(cfg.Dir), estimateNeed[T](cfg.Run, dim, len(cfg.Clients), cfg.Cores)
 	if err := machine.Check(need); err != nil {
 		return err
 	}

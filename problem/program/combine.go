@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weir/aggregate"
+	"weir/internal/json"
 	"weir/internal/semantics"
 	"weir/kind"
 	"weir/problem"
@@ -34,7 +35,7 @@ func OpenCombiner[T vec.Float](
 		if own, ok := problemConfig.(Config); ok {
 			c.Command, c.Folder = own.Command, own.Folder
 			if semantics.Has(r.Rules.Number(), semantics.ArgsForAggregation) {
-				run.Args = preserveFloats(own.Args)
+				run.Args = json.PreserveFloats(own.Args)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"weir/internal/json"
 	"weir/internal/safetensors"
 	"weir/internal/semantics"
 	"weir/kind"
@@ -78,10 +79,10 @@ func buildTrainerRunInfo(r *problem.Run) trainer.RunInfo {
 		run.LR = func(version uint64) float64 { return schedule.Of(lr, version) }
 	}
 	if run.CallsCombine, run.CallsSelect = r.CallsCombine, r.CallsSelect; len(r.SelectionArgs) > 0 {
-		run.SelectionArgs = preserveFloats(r.SelectionArgs)
+		run.SelectionArgs = json.PreserveFloats(r.SelectionArgs)
 	}
 	if len(r.AggregationArgs) > 0 {
-		run.AggregationArgs = preserveFloats(r.AggregationArgs)
+		run.AggregationArgs = json.PreserveFloats(r.AggregationArgs)
 	}
 	if r.Cluster {
 		run.Kind = "cluster"
@@ -103,7 +104,7 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 	if run.OwnData, run.MustValidate = r.OwnData, r.MustValidate; r.OwnData {
 		run.Hosted = r.Hosted
 	}
-	run.Args, run.MustOverlap = preserveFloats(c.Args), r.Local.Overlap > 0
+	run.Args, run.MustOverlap = json.PreserveFloats(c.Args), r.Local.Overlap > 0
 	run.PrivateSGD, run.ChangedLocalKeys, run.NeedsESS = r.PrivateSGD, r.ChangedLocalKeys, r.NeedsESS
 	run.IsUnlimited = r.IsUnlimited
 	if !semantics.Has(r.Rules.Number(), semantics.FloatArgs) {

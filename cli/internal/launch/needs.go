@@ -50,11 +50,11 @@ func EstimateNeeds(cfg config.Config, parameters, workers, cpus, gpus int) Needs
 			n.Processes = trainers
 		}
 	}
-	estimate, modelBytes := worker.EstimateNeed[float32], 4*int64(parameters)
+	modelBytes := 4 * int64(parameters)
 	if cfg.Problem.Float64() {
-		estimate, modelBytes = worker.EstimateNeed[float64], 2*modelBytes
+		modelBytes *= 2
 	}
-	node, own := coordinator.EstimateNeed(cfg, parameters), estimate(cfg, parameters, clients, max(cpus, trainers))
+	node, own := coordinator.EstimateNeed(cfg, parameters), worker.EstimateNeed(cfg, parameters, clients, max(cpus, trainers))
 	n.NodeMemory = node.Memory.Max>>20 + 1
 	n.WorkerMemory = (own.Memory.Max+int64(trainers)*(trainerOverheadBytes+trainerModelCopies*modelBytes))>>20 + 1
 	n.NodeDisk, n.WorkerDisk = minClaimGiB+node.Disk.Max>>30, minClaimGiB+own.Disk.Max>>30

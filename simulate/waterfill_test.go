@@ -1,4 +1,6 @@
-package waterfill_test
+// These tests are not in problem/waterfill, for whose tests Go would compile the simulator again.
+
+package simulate_test
 
 import (
 	"context"
@@ -20,8 +22,8 @@ import (
 
 const workedGame = `{"gain": [[[1,1],[0.5,0.25]],[[0.25,0.5],[1,1]]], "noise": [[0.1,0.5],[0.5,0.1]], "budget": [1,1], "start": [[0.5,0.5],[0.5,0.5]]}`
 
-// load writes a game and a config of a run that plays it.
-func load(t *testing.T, game, yaml string, sets ...string) config.Config {
+// loadGameConfig writes a game and a config of a run that plays it.
+func loadGameConfig(t *testing.T, game, yaml string, sets ...string) config.Config {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range map[string]string{"game.json": game, "run.yaml": yaml} {
@@ -36,7 +38,7 @@ func load(t *testing.T, game, yaml string, sets ...string) config.Config {
 	return c
 }
 
-func draw(t *testing.T, users, carriers int, cross float64) (string, *waterfill.Game) {
+func drawGame(t *testing.T, users, carriers int, cross float64) (string, *waterfill.Game) {
 	t.Helper()
 	g, err := waterfill.Generator{Kind: waterfill.Taps, Users: users, Carriers: carriers, Cross: cross, Seed: 2}.Draw()
 	if err != nil {
@@ -45,7 +47,7 @@ func draw(t *testing.T, users, carriers int, cross float64) (string, *waterfill.
 	return string(g.AppendJSON(nil, 0)), g
 }
 
-func run(t *testing.T, c config.Config, rows replica.Rows) record.Summary {
+func simulateGame(t *testing.T, c config.Config, rows replica.Rows) record.Summary {
 	t.Helper()
 	result, err := simulate.Run(context.Background(), c, simulate.Options{Rows: rows})
 	if err != nil {
@@ -66,10 +68,10 @@ func TestWorkedGameAsARun(t *testing.T) {
 			continue
 		}
 		for _, kind := range []string{"fedavg", "fedfix, window: 1s", "fedbuff, size: 2"} {
-			c := load(t, workedGame,
+			c := loadGameConfig(t, workedGame,
 				"problem: {kind: waterfill, file: game.json}\nclients: {durations: [1, 1]}\naggregate: {kind: "+kind+"}\n")
 			c.Stop.Versions = version
-			s := run(t, c, nil)
+			s := simulateGame(t, c, nil)
 			for i, v := range s.Theta {
 				if len(s.Theta) != 4 || math.Abs(v-want[i]) > 1e-12 {
 					t.Errorf("%s, version %d: %v, want %v", kind, version, s.Theta, want)
@@ -82,10 +84,10 @@ func TestWorkedGameAsARun(t *testing.T) {
 
 // outer.lr is the relaxation: half of it goes half of the way.
 func TestRelaxationIsTheServersRate(t *testing.T) {
-	c := load(t, workedGame,
+	c := loadGameConfig(t, workedGame,
 		"problem: {kind: waterfill, file: game.json}\nclients: {durations: [1, 1]}\naggregate: {kind: fedavg}\nouter: {lr: 0.5}\nstop: {versions: 1}\n")
 	want := []float64{(1./2 + 51./80) / 2, (1./2 + 29./80) / 2}
-	if s := run(t, c, nil); math.Abs(s.Theta[0]-want[0]) > 1e-12 || math.Abs(s.Theta[1]-want[1]) > 1e-12 {
+	if s := simulateGame(t, c, nil); math.Abs(s.Theta[0]-want[0]) > 1e-12 || math.Abs(s.Theta[1]-want[1]) > 1e-12 {
 		t.Errorf("%v, want %v", s.Theta, want)
 	}
 }
@@ -93,7 +95,7 @@ func TestRelaxationIsTheServersRate(t *testing.T) {
 // On every policy, with clients of very different speeds that drop out now and then, the run comes
 // to the equilibrium that the solver finds, to 1e-10.
 func TestRunsReachTheSolversEquilibrium(t *testing.T) {
-	text, g := draw(t, 8, 16, .002)
+	text, g := drawGame(t, 8, 16, .002)
 	opt := waterfill.DefaultOptions()
 	var err error
 	if opt.Certificate, err = certificate.Compute(g.Lipschitz()); err != nil || !opt.Certificate.Certified {
@@ -117,8 +119,8 @@ func TestRunsReachTheSolversEquilibrium(t *testing.T) {
 		"sending the largest half": {"aggregate.kind=fedasync", "compress={kind: topk, density: 0.06, values: fp32}"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := load(t, text, "problem: {kind: waterfill, file: game.json}\nclients: {count: 8, speed: {sigma: 1.5}}\nstop: {versions: 6000, target: {metric: residual, value: 1e-13}}\n", sets...)
-			s := run(t, c, nil)
+			c := loadGameConfig(t, text, "problem: {kind: waterfill, file: game.json}\nclients: {count: 8, speed: {sigma: 1.5}}\nstop: {versions: 6000, target: {metric: residual, value: 1e-13}}\n", sets...)
+			s := simulateGame(t, c, nil)
 			for i, v := range solved.Power {
 				if math.Abs(v-s.Theta[i]) > 1e-10 {
 					t.Fatalf("p[%d] = %v, want %v; %+v", i, s.Theta[i], v, s.Metrics["residual"])
@@ -148,10 +150,10 @@ func (r *rows) Update(u record.UpdateRow) error {
 // carriers.
 func TestOnlyChangedCarriersTravel(t *testing.T) {
 	const users, carriers = 32, 64
-	text, _ := draw(t, users, carriers, .0003)
-	c := load(t, text, "problem: {kind: waterfill, file: game.json}\nclients: {count: 32}\naggregate: {kind: fedasync}\nstop: {versions: 200}\n")
+	text, _ := drawGame(t, users, carriers, .0003)
+	c := loadGameConfig(t, text, "problem: {kind: waterfill, file: game.json}\nclients: {count: 32}\naggregate: {kind: fedasync}\nstop: {versions: 200}\n")
 	var r rows
-	s := run(t, c, &r)
+	s := simulateGame(t, c, &r)
 	for _, u := range r.updates {
 		if u.BytesUp > 64+carriers*(8+2) {
 			t.Fatalf("client %d sent %d bytes for %d carriers", u.Client, u.BytesUp, carriers)
@@ -165,8 +167,8 @@ func TestOnlyChangedCarriersTravel(t *testing.T) {
 	}
 }
 
-func TestEvaluateAndWork(t *testing.T) {
-	c := load(t, workedGame, "problem: {kind: waterfill, file: game.json}\nclients: {count: 2}\n")
+func TestGameEvaluateAndWork(t *testing.T) {
+	c := loadGameConfig(t, workedGame, "problem: {kind: waterfill, file: game.json}\nclients: {count: 2}\n")
 	opened, err := c.OpenProblem(context.Background(), problem.Machine{})
 	if err != nil {
 		t.Fatal(err)
@@ -181,7 +183,7 @@ func TestEvaluateAndWork(t *testing.T) {
 	}
 	report, err := p.Operator().Work(context.Background(), problem.Round{Client: 1}, x, delta)
 	move := 11. / 80
-	if want := []float64{0, 0, move, -move}; err != nil || !near(delta, want) || math.Abs(report.Loss-move*math.Sqrt2) > 1e-12 {
+	if want := []float64{0, 0, move, -move}; err != nil || !isNear(delta, want) || math.Abs(report.Loss-move*math.Sqrt2) > 1e-12 {
 		t.Errorf("user 1 changes by %v, want %v; %+v, %v", delta, want, report, err)
 	}
 	if _, err := p.Operator().Work(context.Background(), problem.Round{Client: 2}, x, delta); err == nil {
@@ -198,17 +200,17 @@ func TestEvaluateAndWork(t *testing.T) {
 			t.Errorf("%s is %v, want %v", name, got, want)
 		}
 	}
-	if !near(p.Optimum, []float64{.72, .28, .28, .72}) {
+	if !isNear(p.Optimum, []float64{.72, .28, .28, .72}) {
 		t.Errorf("equilibrium %v", p.Optimum)
 	}
 }
 
-func near(got, want []float64) bool {
+func isNear(got, want []float64) bool {
 	return slices.EqualFunc(got, want, func(a, b float64) bool { return math.Abs(a-b) <= 1e-12 })
 }
 
 // What would break the rule that a client's block is what its last update made it is refused.
-func TestWhatDoesNotFitIsRefused(t *testing.T) {
+func TestInvalidGameConfigsAreRefused(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "run.yaml")
 	text := "problem: {kind: waterfill, file: game.json}\nclients: {count: 2}\n"
@@ -239,12 +241,12 @@ func TestWhatDoesNotFitIsRefused(t *testing.T) {
 			"must be share, identical or unbiased with problem.kind learn: every client updates the whole model") {
 		t.Errorf("%v", err)
 	}
-	c := load(t, workedGame, text, "clients.count=3")
+	c := loadGameConfig(t, workedGame, text, "clients.count=3")
 	if _, err := c.OpenProblem(context.Background(), problem.Machine{}); err == nil ||
 		!strings.Contains(err.Error(), "must be 2, the number of users in") {
 		t.Errorf("%v", err)
 	}
-	c = load(t, `{"gain": [[[0]]], "noise": [[1]], "budget": [1]}`, text)
+	c = loadGameConfig(t, `{"gain": [[[0]]], "noise": [[1]], "budget": [1]}`, text)
 	if _, err := c.OpenProblem(context.Background(), problem.Machine{}); err == nil ||
 		!strings.Contains(err.Error(), "gain[0][0][0]: 0: the direct gain must be above 0") {
 		t.Errorf("%v", err)

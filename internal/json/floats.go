@@ -1,4 +1,4 @@
-package program
+package json
 
 import (
 	"math"
@@ -12,20 +12,20 @@ type rawNumber string
 // MarshalJSON implements json.Marshaler.
 func (n rawNumber) MarshalJSON() ([]byte, error) { return []byte(n), nil }
 
-// preserveFloats converts the trainer's settings so that floats remain floats in JSON: 1.0 keeps
+// PreserveFloats converts a tree of settings so that floats remain floats in JSON: 1.0 keeps
 // its decimal point, and infinity becomes 1e999, which overflows to infinity when parsed.
-func preserveFloats(setting any) any {
+func PreserveFloats(setting any) any {
 	switch v := setting.(type) {
 	case map[string]any:
 		section := make(map[string]any, len(v))
 		for name, inner := range v {
-			section[name] = preserveFloats(inner)
+			section[name] = PreserveFloats(inner)
 		}
 		return section
 	case []any:
 		list := make([]any, len(v))
 		for i, inner := range v {
-			list[i] = preserveFloats(inner)
+			list[i] = PreserveFloats(inner)
 		}
 		return list
 	case float64:
