@@ -89,5 +89,6 @@ func writeThinLinksConfig(path, trainConfig string) error {
 	own := slices.DeleteFunc(slices.Collect(strings.Lines(trainConfig)), func(line string) bool {
 		return strings.HasPrefix(line, "#") // it is about the default policy
 	})
-	return os.WriteFile(path, []byte(strings.Join(own, "")+methodsComment+methods), 0o666)
+	const linkComment = "# Links are unlimited. To simulate thin ones: --set 'clients.link={up: 2Mbit, down: 2Mbit, latency: 20ms}'\n"
+	return os.WriteFile(path, []byte(linkComment+strings.Join(own, "")+methodsComment+methods), 0o666)
 }

@@ -88,7 +88,8 @@ func describeObstacle(c *config.Config, code WaitCode) string {
 		return "the run starts when clients.minimum, or else all clients, have joined"
 	case WaitForRestart:
 		if !aggregate.WaitsForAll(a.Policy) {
-			return fmt.Sprintf("after a restart, the run pauses until %.0f s after the last worker's return", toSeconds(protocol.RestartTimeout))
+			return fmt.Sprintf("after a restart, the run pauses until all workers are back, or none has returned for %.0f s",
+				toSeconds(protocol.RestartTimeout))
 		}
 		fallthrough
 	case WaitForWorker:

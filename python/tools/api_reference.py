@@ -98,17 +98,19 @@ def format_signature(name: str, function: ast.FunctionDef) -> str:
 def format_docstring(node: Definition) -> str:
     """Returns a docstring as Markdown. Sections such as `Args:` become lists."""
     lines: list[str] = []
-    in_section = False
+    section = ""
     for line in (ast.get_docstring(node) or "").splitlines():
         if line in ("Args:", "Returns:", "Yields:", "Raises:"):
-            in_section = True
+            section = line
             lines += [line, ""]
-        elif in_section and line.startswith(" " * 5):  # continues an item
+        elif section in ("Returns:", "Yields:") and line.startswith(" "):  # prose, not items
+            lines.append(line.strip())
+        elif section and line.startswith(" " * 5):  # continues an item
             lines.append(f"  {line.strip()}")
-        elif in_section and line.startswith(" "):
+        elif section and line.startswith(" "):
             lines.append("* " + re.sub(r"^([*\w]+):", r"`\1`:", line.strip()))
         else:
-            in_section = False
+            section = ""
             lines.append(line)
     return "\n".join(lines)
 
@@ -143,14 +145,14 @@ def attribute_rows(members: list[ast.stmt]) -> Iterator[str]:
                 declaration, doc = ast.unparse(returns), ast.get_docstring(f) or ""
             case _:
                 continue
-        if not name.startswith("_"):
+        if doc and not name.startswith("_"):
             cells = (f"`{name}`", f"`{declaration}`", " ".join(inspect.cleandoc(doc).split()))
             yield "| " + " | ".join(cell.replace("|", r"\|") for cell in cells) + " |"
 
 
 def is_property(function: ast.FunctionDef) -> bool:
-    """Returns whether a method is a property, cached or not."""
-    return any(ast.unparse(d).endswith("property") for d in function.decorator_list)
+    """Returns whether a method is a property, cached or not, or the setter of one."""
+    return any(ast.unparse(d).endswith(("property", ".setter")) for d in function.decorator_list)
 
 
 def describe_class(name: str, node: ast.ClassDef) -> Iterator[str]:

@@ -62,7 +62,7 @@ func ResolveSweep(arg string, hasGrid bool) (string, error) {
 		return resolveName(experimentsFolder, arg)
 	case IsConfigName(arg):
 		file, err := resolveName(configsFolder, arg)
-		if err != nil && arg == quickstartName {
+		if _, statErr := os.Stat(arg + extension); err != nil && arg == quickstartName && statErr != nil {
 			return arg, nil
 		}
 		return file, err

@@ -110,4 +110,9 @@ func TestNamesWorkWithoutACache(t *testing.T) {
 	if file, err := ResolveSweep("quickstart", true); err != nil || file != "quickstart" {
 		t.Errorf("quickstart needs no folder, but got %s, %v", file, err)
 	}
+	t.Chdir(t.TempDir())
+	writeFile(t, "quickstart.yaml", "seed: 2")
+	if _, err := ResolveSweep("quickstart", true); err == nil || !strings.Contains(err.Error(), "did you mean quickstart.yaml?") {
+		t.Errorf("beside the file of weir init: %v", err)
+	}
 }
