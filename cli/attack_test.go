@@ -129,7 +129,7 @@ func TestFloodsChangeNoLeader_Full(t *testing.T) {
 
 // term is the leader's.
 func (s *siege) term() (term uint64) {
-	for _, n := range s.led().Nodes {
+	for _, n := range s.awaitLeader().Nodes {
 		term = max(term, n.Term)
 	}
 	return term
@@ -267,16 +267,16 @@ func (s *siege) listen() {
 func (s *siege) suffer(name string, length time.Duration, attack func(*mallory)) {
 	s.t.Helper()
 	s.take()
-	first := s.led()
+	first := s.awaitLeader()
 	calm := s.rate(length)
-	before := s.led()
+	before := s.awaitLeader()
 	var during float64
 	var last web.Status
 	slowest := make(chan time.Duration, 1)
 	size := s.under(attack, func(ctx context.Context) {
 		go func() { slowest <- s.probe(ctx) }()
 		during = s.rate(length)
-		last = s.led()
+		last = s.awaitLeader()
 	})
 	took := <-slowest
 	s.await("the others' commits after "+name, func() bool { return s.rate(length/4+50*time.Millisecond) > 0 })
@@ -288,7 +288,7 @@ func (s *siege) suffer(name string, length time.Duration, attack func(*mallory))
 		s.t.Errorf("%s: a node has grown to %d MB", name, size>>20)
 	}
 	for _, n := range s.nodes {
-		if s.ended(n) {
+		if s.hasEnded(n) {
 			s.t.Fatalf("%s: %s has ended: %s", name, n, s.log(n))
 		}
 	}
@@ -362,7 +362,7 @@ func (s *siege) refused(reason string) bool {
 // probe asks every node how it is, again and again, and returns the longest that an answer took.
 func (s *siege) probe(ctx context.Context) (slowest time.Duration) {
 	for _, n := range s.cluster.Nodes {
-		asker := s.asker(n)
+		asker := s.newStatusClient(n)
 		defer asker.Close()
 		asker.Status(ctx) //nolint:errcheck // connects
 		for range 5 {
@@ -422,7 +422,7 @@ func (s *siege) beat(conn *nats.Conn) (b protocol.Beat) {
 	if err != nil {
 		panic(err)
 	}
-	m, err := beats.NextMsg(hung)
+	m, err := beats.NextMsg(suite.HangTimeout)
 	if err != nil {
 		panic(err)
 	}

@@ -30,7 +30,7 @@ func TestUpResumesWithFixedDurations_Long(t *testing.T) {
 			if err := up.Start(); err != nil {
 				t.Fatal(err)
 			}
-			until(t, "some versions", func() bool {
+			suite.WaitFor(t, "some versions", func() bool {
 				rows, _ := os.ReadFile(filepath.Join(dir, "run", "nodes", "node-1", "run", "versions.csv"))
 				return bytes.Count(rows, []byte("\n")) > 2
 			})
@@ -40,7 +40,7 @@ func TestUpResumesWithFixedDurations_Long(t *testing.T) {
 			if up.Wait() == nil {
 				t.Fatal("the run has finished before the signal")
 			}
-			until(t, "the end of its processes", func() bool { return len(processesOf(dir)) == 0 })
+			suite.WaitFor(t, "the end of its processes", func() bool { return len(processesOf(dir)) == 0 })
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
 			must(t, exec.CommandContext(ctx, "weir", "up", "--resume", filepath.Join(dir, "run"), "--quiet"))

@@ -103,7 +103,7 @@ func TestScriptsOfAServiceOutliveTheirRun_Long(t *testing.T) {
 	m.rules("a", fmt.Sprintf("{data: shared, programs: any, from: ['%s']}", m.ada))
 	sites := writeEndingConfig(t, m)
 	m.shows(m.must("ada", "submit", "own/run.yaml", "--quiet"), "stopped by finished")
-	until(t, "the scripts' files", func() bool {
+	suite.WaitFor(t, "the scripts' files", func() bool {
 		files, _ := os.ReadDir(sites)
 		return len(files) == 3
 	})

@@ -24,7 +24,7 @@ func TestFailovers_Full(t *testing.T) {
 			m.start("node-1", "node-2", "node-3", "worker-1", "worker-2")
 			var elections, commits []time.Duration
 			for range times {
-				m.commits(20)
+				m.awaitVersions(20)
 				time.Sleep(time.Second) // heartbeats have told all nodes who leads
 				elected, committed := m.failover()
 				elections, commits = append(elections, elected), append(commits, committed)
@@ -53,7 +53,7 @@ func slowSyncs(t *testing.T, longer time.Duration) []string {
 // times until another node leads and until that has committed.
 func (m *machines) failover() (elected, committed time.Duration) {
 	m.t.Helper()
-	old := m.led()
+	old := m.awaitLeader()
 	killed := time.Now()
 	m.kill(old.Leader)
 	var next uint64

@@ -45,7 +45,7 @@ func TestFlowerAppSurvivesKillsOnAService_Full(t *testing.T) {
 	write(t, task, string(text)+fmt.Sprintf(holdSecondRound, hold))
 	write(t, hold, "")
 	m.must("ada", "submit", "app", "--set", "problem.args.num-server-rounds=30")
-	until(t, "the second round", func() bool { return exists(hold + ".reached") })
+	suite.WaitFor(t, "the second round", func() bool { return exists(hold + ".reached") })
 	for _, machine := range []string{"srv1", "south"} {
 		if len(processesOf(filepath.Join(m.dir, machine, ""))) == 0 {
 			t.Fatalf("%s has no process of the run", machine)
@@ -54,7 +54,7 @@ func TestFlowerAppSurvivesKillsOnAService_Full(t *testing.T) {
 		endRuns(filepath.Join(m.dir, machine))
 	}
 	m.start("south")
-	until(t, "the worker of south", func() bool { return len(processesOf(filepath.Join(m.dir, "south"))) > 0 })
+	suite.WaitFor(t, "the worker of south", func() bool { return len(processesOf(filepath.Join(m.dir, "south"))) > 0 })
 	if err := os.Remove(hold); err != nil {
 		t.Fatal(err)
 	}

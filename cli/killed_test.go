@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"weir/internal/suite"
 	"weir/record"
@@ -38,17 +37,6 @@ func write(t *testing.T, path, text string) {
 	t.Helper()
 	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o777), os.WriteFile(path, []byte(text), 0o666)); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// until waits for a condition; only a process that will never bring it about takes as long as this.
-func until(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	// The interval grows, since many conditions start a process: polling must not starve the test.
-	for began := time.Now(); !is(); time.Sleep(min(5*time.Millisecond+time.Since(began)/10, 200*time.Millisecond)) {
-		if time.Since(began) > 2*time.Minute {
-			t.Fatalf("%s: never", what)
-		}
 	}
 }
 
@@ -117,7 +105,7 @@ func TestAKilledSimulationContinues_Long(t *testing.T) {
 				if err := c.Start(); err != nil {
 					t.Fatal(err)
 				}
-				until(t, "a checkpoint", func() bool { return exists(run+"/checkpoint.bin") || exists(run+"/summary.json") })
+				suite.WaitFor(t, "a checkpoint", func() bool { return exists(run+"/checkpoint.bin") || exists(run+"/summary.json") })
 				if err := c.Process.Signal(how); err != nil {
 					t.Fatal(err)
 				}
@@ -219,12 +207,12 @@ func TestAClusterOnAFullDisk_Long(t *testing.T) {
 			return err == nil && strings.Contains(string(text), want)
 		}
 	}
-	until(t, "clients at work", func() bool { return exists(filepath.Join(run, "workers", "worker-1", "client-0.state")) })
+	suite.WaitFor(t, "clients at work", func() bool { return exists(filepath.Join(run, "workers", "worker-1", "client-0.state")) })
 	fill := filepath.Join(disk, "fill")
 	if err := os.WriteFile(fill, make([]byte, 32<<20), 0o666); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal("the disk is not full:", err)
 	}
-	until(t, "a word about the full disk", says("the disk of "+run+" is full: make room there"))
+	suite.WaitFor(t, "a word about the full disk", says("the disk of "+run+" is full: make room there"))
 	if err := os.Remove(fill); err != nil {
 		t.Fatal(err)
 	}

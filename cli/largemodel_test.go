@@ -40,7 +40,7 @@ stop: {versions: 1000}
 		}
 	}
 	m.start("node-1", "worker-1")
-	m.commits(1)
+	m.awaitVersions(1)
 	m.await("a snapshot", func() bool { return strings.Contains(m.log("node-1"), "snapshot taken") })
 	checkPeak("after a snapshot")
 	m.kill("worker-1")

@@ -29,9 +29,9 @@ func TestLostFolders_Long(t *testing.T) {
 				when := []string{"before", "meanwhile", "later"}[(i+k)%3]
 				t.Run(fmt.Sprintf("leader dies %s %d", when, i), func(t *testing.T) {
 					l := &loss{machines: newMachines(t), random: rand.New(rand.NewPCG(uint64(i), uint64(k)))}
-					l.happens(kind, when)
+					l.injectLoss(kind, when)
 					l.stop()
-					l.nothingLost()
+					l.checkNothingIsLost()
 				})
 			}
 		})
@@ -45,24 +45,24 @@ type loss struct {
 	leader, forgetful, away string
 }
 
-func (l *loss) while(most time.Duration) {
+func (l *loss) sleepUpTo(most time.Duration) {
 	time.Sleep(time.Duration(l.random.Int64N(int64(most))))
 }
 
-func (l *loss) happens(kind, when string) {
+func (l *loss) injectLoss(kind, when string) {
 	l.start("node-1", "node-2", "node-3", "worker-1", "worker-2")
-	l.commits(10)
-	l.leader = l.led().Leader
+	l.awaitVersions(10)
+	l.leader = l.awaitLeader().Leader
 	others := l.others(l.leader)
 	l.random.Shuffle(2, func(i, j int) { others[i], others[j] = others[j], others[i] })
 	l.forgetful, l.away = others[0], others[1]
 	if kind == "put back" {
 		l.copy()
-		l.commits(5)
+		l.awaitVersions(5)
 	}
 	l.kill(l.away)
-	l.commits(20)
-	committed := l.led().Version
+	l.awaitVersions(20)
+	committed := l.awaitLeader().Version
 	if when == "before" {
 		l.kill(l.leader)
 	}
@@ -80,15 +80,15 @@ func (l *loss) happens(kind, when string) {
 	}
 	l.start(l.forgetful)
 	if when == "meanwhile" {
-		l.while(500 * time.Millisecond)
+		l.sleepUpTo(500 * time.Millisecond)
 		l.kill(l.leader)
 	}
 	l.start(l.away)
 	if when == "later" {
-		l.while(3 * time.Second)
+		l.sleepUpTo(3 * time.Second)
 		l.kill(l.leader)
 	}
-	l.while(8 * time.Second)
+	l.sleepUpTo(8 * time.Second)
 	l.start(l.leader)
 	l.recover(committed)
 }
@@ -140,8 +140,8 @@ func (l *loss) damage() {
 	}
 }
 
-// obey does what a node says that has ended.
-func (l *loss) obey(node, said string) {
+// followAdvice does what a node says that has ended.
+func (l *loss) followAdvice(node, said string) {
 	l.t.Helper()
 	switch {
 	case strings.Contains(said, "start the nodes that are down"): // it offers a rescue only if their folders are lost
@@ -173,13 +173,13 @@ func (l *loss) recover(committed uint64) {
 	before := max(committed, l.status().Version)
 	l.await("the run to go on with all nodes", func() bool {
 		for _, node := range l.nodes {
-			if !l.ended(node) {
+			if !l.hasEnded(node) {
 				continue
 			}
 			text := l.log(node)
 			said, _, _ := strings.Cut(text[strings.LastIndex(text, "\nweir: ")+1:], "\n")
 			l.t.Logf("%s: %s", node, said)
-			l.obey(node, said)
+			l.followAdvice(node, said)
 		}
 		s := l.status()
 		for _, n := range s.Nodes {

@@ -14,13 +14,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"weir/cli/console"
 	"weir/coordinator/quorum"
 	"weir/internal/dirlock"
+	"weir/internal/freeport"
 	"weir/internal/suite"
 	"weir/transport"
 	"weir/worker"
@@ -81,7 +81,7 @@ func TestScripts(t *testing.T) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"status":  exitStatus,
 			"waitfor": waitFor,
-			"cluster": oneNode,
+			"cluster": writeClusterFile,
 		},
 	})
 }
@@ -106,18 +106,17 @@ func exitStatus(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// oneNode writes a cluster file of one node, of whose ports one is as it is told and the others are
-// free: cluster FILE http 80.
-func oneNode(ts *testscript.TestScript, neg bool, args []string) {
+// writeClusterFile writes a cluster file of one node, with one given port and three free ones:
+// cluster FILE http 80.
+func writeClusterFile(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 3 {
 		ts.Fatalf("usage: cluster FILE raft|nats|routes|http PORT")
 	}
 	text := "nodes: [{id: node-1, host: 127.0.0.1"
-	for _, kind := range []string{"raft", "nats", "routes", "http"} {
-		free, err := net.Listen("tcp", "127.0.0.1:0")
-		ts.Check(err)
-		defer free.Close() // held until all are chosen, so that no port is chosen twice
-		at := port(free)
+	ports, err := freeport.ReservePorts(make([]int, 4))
+	ts.Check(err)
+	for i, kind := range []string{"raft", "nats", "routes", "http"} {
+		at := strconv.Itoa(ports[i])
 		if kind == args[1] {
 			at = args[2]
 		}
@@ -133,13 +132,9 @@ func waitFor(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: waitfor FILE")
 	}
-	const hung = 2 * time.Minute // only a command that will never do it takes as long
-	for began := time.Now(); time.Since(began) < hung; time.Sleep(5 * time.Millisecond) {
-		if _, err := os.Stat(ts.MkAbs(args[0])); err == nil {
-			return
-		}
+	if !suite.PollUntil(func() bool { return exists(ts.MkAbs(args[0])) }) {
+		ts.Fatalf("timed out waiting for %s", args[0])
 	}
-	ts.Fatalf("%s never came", args[0])
 }
 
 // A supervisor does not start a process again that ends with status 2.

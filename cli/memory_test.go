@@ -63,7 +63,7 @@ func measureProcesses(t *testing.T, dim int, sections string) {
 	}
 	m.start("node-1", "worker-1")
 	for range 6 { // one by one, since large ones take long
-		m.commits(1)
+		m.awaitVersions(1)
 	}
 	for name, most := range map[string]int64{
 		"node-1": coordinator.MaxMemoryBytes(run, dim), "worker-1": worker.MaxMemoryBytes(run, dim, clients, runtime.NumCPU()),

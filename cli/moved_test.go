@@ -18,7 +18,7 @@ func TestNodesMove_Long(t *testing.T) {
 	m := newMachines(t)
 	all := []string{"node-1", "node-2", "node-3", "worker-1", "worker-2"}
 	m.start(all...)
-	m.commits(10)
+	m.awaitVersions(10)
 	for _, name := range all {
 		m.kill(name)
 	}
@@ -29,7 +29,7 @@ func TestNodesMove_Long(t *testing.T) {
 	m.write("cluster.yaml", string(text))
 	m.read()
 	m.start(all...)
-	m.commits(10)
+	m.awaitVersions(10)
 
 	// One node moves while the others run. Without one of these, the run needs it.
 	if text, err = local.NewClusterFile(3, 2, 4); err != nil {
@@ -45,12 +45,12 @@ func TestNodesMove_Long(t *testing.T) {
 	m.read()
 	m.start("node-3")
 	m.kill("node-1")
-	m.commits(10)
+	m.awaitVersions(10)
 	m.kill("node-3")
 	m.start("node-1", "node-3")
-	m.commits(10)
+	m.awaitVersions(10)
 	m.stop()
-	m.nothingLost()
+	m.checkNothingIsLost()
 }
 
 // A node's raft address is that of another run's node of the same names: both sides say so, and
@@ -62,8 +62,8 @@ func TestAddressOfAnotherRun_Long(t *testing.T) {
 	for _, m := range []*machines{ours, theirs} {
 		m.start("node-1", "node-2", "node-3", "worker-1", "worker-2")
 	}
-	ours.commits(10)
-	theirs.commits(10)
+	ours.awaitVersions(10)
+	theirs.awaitVersions(10)
 	for _, name := range ours.nodes {
 		ours.kill(name)
 	}
@@ -74,7 +74,7 @@ func TestAddressOfAnotherRun_Long(t *testing.T) {
 	port := func(m *machines) string { return fmt.Sprintf("raft: %d,", m.cluster.Nodes[2].Raft) }
 	ours.write("cluster.yaml", strings.Replace(string(right), port(ours), port(theirs), 1))
 	ours.start("node-1", "node-2")
-	ours.commits(10)
+	ours.awaitVersions(10)
 	const says = "belongs to another run"
 	ours.await("a refusal on both sides", func() bool {
 		return strings.Contains(ours.log("node-1")+ours.log("node-2"), says) && strings.Contains(theirs.log("node-3"), says)
@@ -84,11 +84,11 @@ func TestAddressOfAnotherRun_Long(t *testing.T) {
 		ours.kill(name)
 	}
 	ours.start(ours.nodes...)
-	ours.commits(10)
-	theirs.commits(10)
+	ours.awaitVersions(10)
+	theirs.awaitVersions(10)
 	for _, m := range []*machines{ours, theirs} {
 		m.stop()
-		m.nothingLost()
+		m.checkNothingIsLost()
 	}
 }
 
@@ -99,8 +99,8 @@ func TestRescue_Long(t *testing.T) {
 	t.Parallel()
 	m := newMachines(t)
 	m.start("node-1", "node-2", "node-3", "worker-1", "worker-2")
-	m.commits(10)
-	left := m.led().Leader // it holds all that workers were told
+	m.awaitVersions(10)
+	left := m.awaitLeader().Leader // it holds all that workers were told
 	for _, name := range m.nodes {
 		m.kill(name)
 	}
@@ -115,10 +115,10 @@ func TestRescue_Long(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	m.start(left)
-	m.commits(5)
-	committed := m.led().Version
+	m.awaitVersions(5)
+	committed := m.awaitLeader().Version
 	m.start(m.others(left)...)
 	l.recover(committed)
 	m.stop()
-	m.nothingLost()
+	m.checkNothingIsLost()
 }

@@ -20,6 +20,7 @@ import (
 	"weir/coordinator/web"
 	"weir/internal/childproc"
 	"weir/internal/json"
+	"weir/internal/suite"
 	"weir/keys"
 )
 
@@ -137,8 +138,8 @@ func (m *machines) kill(name string) {
 	<-p.ended
 }
 
-// ended says whether a process has ended by itself.
-func (m *machines) ended(name string) bool {
+// hasEnded says whether a process has ended by itself.
+func (m *machines) hasEnded(name string) bool {
 	select {
 	case <-m.all[name].ended:
 		return true
@@ -157,14 +158,11 @@ func (m *machines) log(name string) string {
 	return string(text)
 }
 
-// hung is how long nothing takes on the slowest machine, unless it never comes.
-const hung = 2 * time.Minute
-
-// await waits until something is so.
-func (m *machines) await(what string, so func() bool) {
+// await waits for a condition, and prints the nodes' logs if it times out.
+func (m *machines) await(what string, isTrue func() bool) {
 	m.t.Helper()
-	for began := time.Now(); time.Since(began) < hung; time.Sleep(20 * time.Millisecond) {
-		if so() {
+	for began := time.Now(); time.Since(began) < suite.HangTimeout; time.Sleep(20 * time.Millisecond) {
+		if isTrue() {
 			return
 		}
 	}
@@ -172,10 +170,10 @@ func (m *machines) await(what string, so func() bool) {
 		text := m.log(name)
 		m.t.Logf("%s:\n%s", name, text[max(0, len(text)-3000):])
 	}
-	m.t.Fatalf("waited in vain for %s", what)
+	m.t.Fatalf("timed out waiting for %s", what)
 }
 
-func (m *machines) asker(n config.Node) *web.StatusClient {
+func (m *machines) newStatusClient(n config.Node) *web.StatusClient {
 	if m.keys != nil {
 		return web.NewStatusClient([]string{"https://" + n.HTTPAddr()}, m.keys.Token, m.keys.ClientTLS())
 	}
@@ -186,7 +184,7 @@ func (m *machines) asker(n config.Node) *web.StatusClient {
 func (m *machines) status() (newest web.Status) {
 	for _, n := range m.cluster.Nodes {
 		ctx, cancel := context.WithTimeout(m.t.Context(), time.Second)
-		asker := m.asker(n)
+		asker := m.newStatusClient(n)
 		if s, err := asker.Status(ctx); err == nil && s.Version >= newest.Version {
 			newest = s
 		}
@@ -196,15 +194,15 @@ func (m *machines) status() (newest web.Status) {
 	return newest
 }
 
-// commits waits until so many more versions are committed.
-func (m *machines) commits(more uint64) {
+// awaitVersions waits until so many more versions are committed.
+func (m *machines) awaitVersions(more uint64) {
 	m.t.Helper()
-	first := m.led()
+	first := m.awaitLeader()
 	m.await(fmt.Sprintf("%d versions after %d", more, first.Version), func() bool { return m.status().Version >= first.Version+more })
 }
 
-// led waits for a leader, and returns what is said then.
-func (m *machines) led() (s web.Status) {
+// awaitLeader waits for a leader, and returns what is said then.
+func (m *machines) awaitLeader() (s web.Status) {
 	m.t.Helper()
 	m.await("a leader", func() bool {
 		s = m.status()
@@ -227,7 +225,7 @@ func (m *machines) stop() {
 		return err == nil
 	})
 	for _, name := range m.nodes {
-		m.await("the end of "+name, func() bool { return m.ended(name) })
+		m.await("the end of "+name, func() bool { return m.hasEnded(name) })
 	}
 }
 
@@ -281,8 +279,8 @@ func (m *machines) recorded(node string) map[[2]uint64]uint64 {
 	return all
 }
 
-// nothingLost holds what workers were told against the record of every node.
-func (m *machines) nothingLost() {
+// checkNothingIsLost holds what workers were told against the record of every node.
+func (m *machines) checkNothingIsLost() {
 	m.t.Helper()
 	told := m.told()
 	if len(told) == 0 { // how many depends on when they were killed

@@ -99,7 +99,7 @@ func TestCanariesStayAtTheSites_Long(t *testing.T) {
 	seen[sampleRun] = m.watchAndFetch(sampleRun)
 	open := submit()
 	openSeen := m.watchAndFetch(open)
-	until(t, "the logs of the run without privacy", func() bool { return strings.Contains(m.must("ada", "logs", open), canaries["print"]) })
+	suite.WaitFor(t, "the logs of the run without privacy", func() bool { return strings.Contains(m.must("ada", "logs", open), canaries["print"]) })
 	m.addStoredFiles(openSeen, open)
 	for what, text := range canaries {
 		if findText(openSeen, text) == nil {
@@ -155,7 +155,7 @@ func fetchedFolder(run string) string { return "fetched-" + strings.TrimPrefix(r
 // submitter saw meanwhile, by source.
 func (m *team) watchAndFetch(run string) map[string]string {
 	m.shows(run, ", version ")
-	until(m.t, "the rounds of "+run, func() bool {
+	suite.WaitFor(m.t, "the rounds of "+run, func() bool {
 		var s web.Status
 		m.read(&s, "status", run)
 		return s.Updates.Refused > 0 && !slices.ContainsFunc(s.Clients, func(c web.ClientStatus) bool { return c.Updates < 4 })

@@ -35,7 +35,7 @@ func TestSeparationOutlivesFailures_Long(t *testing.T) {
 	m.write("run.yaml", separatedRun)
 	m.read()
 	m.start("node-1", "node-2", "node-3", "worker-1", "worker-2")
-	m.commits(10)
+	m.awaitVersions(10)
 	m.failover()
 	m.kill("worker-2")
 	m.await("a status that explains the wait", func() bool {
@@ -49,11 +49,11 @@ func TestSeparationOutlivesFailures_Long(t *testing.T) {
 	m.kill("worker-1") // its clients rest, and register again
 	m.start("worker-1")
 	m.start("worker-2")
-	m.commits(10)
+	m.awaitVersions(10)
 	m.failover()
-	m.commits(10)
+	m.awaitVersions(10)
 	m.stop()
-	m.nothingLost()
+	m.checkNothingIsLost()
 	var digests []string
 	logs := ""
 	for _, node := range m.nodes {

@@ -23,7 +23,7 @@ func (m *team) firstVersion(args ...string) time.Duration {
 	began, l := time.Now(), m.link("ada/logins/team")
 	defer l.Close()
 	number := strings.TrimPrefix(m.submit(args...), "team:")
-	until(m.t, "a version", func() bool {
+	suite.WaitFor(m.t, "a version", func() bool {
 		var status struct {
 			Version uint64 `json:"version"`
 		}

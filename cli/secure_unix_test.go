@@ -26,7 +26,7 @@ func (m *team) pinGroup(sites ...string) {
 	}
 	for _, site := range sites {
 		m.rules(site, m.wardRules(site, fmt.Sprintf("%s\ngroup: [%s]", trustAda, strings.Join(members, ", "))))
-		until(m.t, "the group in the audit log", func() bool { return strings.Contains(m.must(site, "audit"), members[0]) })
+		suite.WaitFor(m.t, "the group in the audit log", func() bool { return strings.Contains(m.must(site, "audit"), members[0]) })
 	}
 }
 

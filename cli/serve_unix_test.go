@@ -90,12 +90,12 @@ func (m *team) kills(name string, flags [][]string) {
 		if machine := machines[v.pid]; machine != "" {
 			m.kill(machine)
 			m.start(machine)
-			until(t, "an answer", func() bool { return m.command("ada", "runs", name).Run() == nil })
+			suite.WaitFor(t, "an answer", func() bool { return m.command("ada", "runs", name).Run() == nil })
 		}
 		stopping.Wait()
 	}
-	until(t, "the end of all runs", func() bool { return len(unfinished()) == 0 })
-	until(t, "the end of their processes", func() bool { return len(processesOf(m.dir)) == 0 })
+	suite.WaitFor(t, "the end of all runs", func() bool { return len(unfinished()) == 0 })
+	suite.WaitFor(t, "the end of their processes", func() bool { return len(processesOf(m.dir)) == 0 })
 	if len(runs) != submitted {
 		t.Errorf("%d runs of %d are listed", len(runs), submitted)
 	}
@@ -188,7 +188,7 @@ func TestTheServiceStateSurvivesItsLeaders_Long(t *testing.T) {
 	}
 	m.start("srv2")
 	runs := strings.Count(m.must("ada", "runs", "team:", "--json"), `"run":`)
-	until(t, "the bundles", func() bool {
+	suite.WaitFor(t, "the bundles", func() bool {
 		has, _ := filepath.Glob(filepath.Join(m.dir, "srv2", "bundles", strings.Repeat("?", 64)))
 		return len(has) == runs
 	})
@@ -251,13 +251,13 @@ func TestUpgradeUnderARun_Long(t *testing.T) {
 	m.found(3).join(anyOfAda, "a", "b")
 	run := m.submit("--set", "stop.versions=1000000000", "--set", "aggregate={kind: fedfix, window: 200ms}")
 	m.shows(run, ", version ")
-	until(t, "five processes", func() bool { return len(processesOf(m.dir)) == 5 })
+	suite.WaitFor(t, "five processes", func() bool { return len(processesOf(m.dir)) == 5 })
 	before := processesOf(m.dir)
 	m.program = "weir-next"
 	for _, name := range []string{"a", "srv1", "srv2", "b", "srv3"} {
 		m.signal(name, syscall.SIGTERM)
 		m.start(name)
-		until(t, name+" is back", func() bool { return regexp.MustCompile(name + ` .* next `).MatchString(m.must("ada", "members")) })
+		suite.WaitFor(t, name+" is back", func() bool { return regexp.MustCompile(name + ` .* next `).MatchString(m.must("ada", "members")) })
 	}
 	if after := processesOf(m.dir); !slices.Equal(before, after) {
 		t.Errorf("the run had the processes %v, and has %v", before, after)
@@ -271,11 +271,11 @@ func TestUpgradeUnderARun_Long(t *testing.T) {
 	old := programOf("a", "1")
 	for _, v := range processesOf(filepath.Join(m.dir, "a") + "/") {
 		syscall.Kill(v.pid, syscall.SIGKILL) //nolint:errcheck // it is there
-		until(t, "its end", func() bool { return !slices.Contains(processesOf(m.dir), v) })
+		suite.WaitFor(t, "its end", func() bool { return !slices.Contains(processesOf(m.dir), v) })
 	}
-	until(t, "another worker of the old build", func() bool { return programOf("a", "1") == old })
+	suite.WaitFor(t, "another worker of the old build", func() bool { return programOf("a", "1") == old })
 	m.submit("--set", "stop.versions=1000000000")
-	until(t, "a worker of the new build", func() bool { return programOf("a", "2") == "weir next" })
+	suite.WaitFor(t, "a worker of the new build", func() bool { return programOf("a", "2") == "weir next" })
 	if said := m.must("ada", "stop", run); old == "weir next" || old == "" || !strings.Contains(said, "stopped: after version") {
 		t.Errorf("the run had the build %q: %s", old, said)
 	}

@@ -47,7 +47,7 @@ func TestTheLifeOfASubmittedRun_Long(t *testing.T) {
 	}
 	allow := func(run string) (review string) {
 		for _, site := range []string{"a", "b"} {
-			until(t, "a review of "+run, func() bool {
+			suite.WaitFor(t, "a review of "+run, func() bool {
 				review = m.must(site, "allow")
 				return strings.Contains(review, "to allow it")
 			})
@@ -62,7 +62,7 @@ func TestTheLifeOfASubmittedRun_Long(t *testing.T) {
 	m.must("ada", "submit", "countdown/run.yaml", "--sites", "a,b", "--set", "stop.versions=100000", "--set", "problem.args={depth: 7}")
 	wantMatch(t, allow("team:1"), `problem\.args.*depth.*7`, `stop: versions=100000`)
 
-	until(t, "a version", func() bool {
+	suite.WaitFor(t, "a version", func() bool {
 		return regexp.MustCompile(`loss \d+.* running .*version [1-9]`).MatchString(m.must("ada", "runs", "team:"))
 	})
 	during := fetch("ada", "team:1")
@@ -104,7 +104,7 @@ func TestTheLifeOfASubmittedRun_Long(t *testing.T) {
 
 	m.must("ada", "delete", "team:1", "team:2")
 	m.refuses("there is no such run", "ada", "fetch", "team:1")
-	until(t, "the removal of the files", func() bool {
+	suite.WaitFor(t, "the removal of the files", func() bool {
 		return !exists(filepath.Join(m.dir, "srv1/runs/2")) && !exists(filepath.Join(m.dir, "srv1/bundles", runs[1].Bundle))
 	})
 	var log []agent.AuditEntry
@@ -161,7 +161,7 @@ func TestOptionsOfAServer_Long(t *testing.T) {
 	wantMatch(t, m.must("ada", "submit", "short.yaml", "--over", "stop.versions=20,2", "--seeds", "1"),
 		`team:1  stop.versions=20 seed=1\nteam:2  stop.versions=2 seed=1\n.*weir report team:1 team:2$`)
 	m.hears("srv1", "20 versions, stopped by versions")
-	until(t, "the deletion of both runs", func() bool {
+	suite.WaitFor(t, "the deletion of both runs", func() bool {
 		left, _ := os.ReadDir(filepath.Join(m.dir, "srv1", "runs"))
 		return len(left) == 0 && !strings.Contains(m.must("ada", "runs", "team:"), "team:")
 	})
@@ -181,12 +181,12 @@ func TestTheServiceStateNamesAFullDisk_Long(t *testing.T) {
 	m.shows("team:1", "b has a full disk")
 	makeRoom()
 	m.shows("team:1", "2 of 2 sites")
-	until(t, "a round", func() bool { return exists(filepath.Join(m.dir, "b/site/runs/1/state/client-1.state")) })
+	suite.WaitFor(t, "a round", func() bool { return exists(filepath.Join(m.dir, "b/site/runs/1/state/client-1.state")) })
 	for _, machine := range []string{"b", "srv1"} {
 		makeRoom = m.shrinkDisk(machine)
 		m.shows("team:1", machine+" has a full disk")
 		makeRoom()
-		until(t, "the recovery", func() bool { return !strings.Contains(m.must("ada", "runs", "team:"), "disk") })
+		suite.WaitFor(t, "the recovery", func() bool { return !strings.Contains(m.must("ada", "runs", "team:"), "disk") })
 	}
 	wantMatch(t, m.must("ada", "stop", "team:1"), "stopped: after version")
 }

@@ -358,7 +358,7 @@ func (m *team) mountDisk(name string) bool {
 // room again.
 func (m *team) shrinkDisk(name string) (makeRoom func()) {
 	dir := filepath.Join(m.dir, name)
-	until(m.t, "a full disk", func() bool { // shrinking fails if a file has grown meanwhile
+	suite.WaitFor(m.t, "a full disk", func() bool { // shrinking fails if a file has grown meanwhile
 		var s syscall.Statfs_t
 		return syscall.Statfs(dir, &s) == nil &&
 			exec.Command("mount", "-o", fmt.Sprint("remount,nr_blocks=", s.Blocks-s.Bfree), dir).Run() == nil

@@ -38,7 +38,7 @@ func TestStrangersOfAService_Long(t *testing.T) {
 	endless := []string{"--set", "stop.versions=1000000000", "--set", "aggregate={kind: fedfix, window: 200ms}", "--sites"}
 	m.shows(m.submit(append(endless, "a")...), ", version ")
 	m.shows(m.submit(append(endless, "b")...), ", version ")
-	until(t, "a model to save", func() bool { return !strings.Contains(m.shows("team:1", ", version "), ", version 0") })
+	suite.WaitFor(t, "a model to save", func() bool { return !strings.Contains(m.shows("team:1", ", version "), ", version 0") })
 	var runs []service.RunStatus
 	m.read(&runs, "runs", "team:")
 	nobody, err := member.CreateFirstServer(filepath.Join(m.dir, "nobody"), "team", "", service.Member{Name: "ada"})
@@ -209,7 +209,7 @@ func TestASiteDecides_Long(t *testing.T) {
 	m.shows(run, "a is reviewing")
 	allow()
 	m.shows(run, "a refused the run (the trainer failed to start")
-	until(t, "the site's log", func() bool { return strings.Contains(m.must("ada", "logs", run), "patient 17") })
+	suite.WaitFor(t, "the site's log", func() bool { return strings.Contains(m.must("ada", "logs", run), "patient 17") })
 	m.rules("a", "{data: shared, env: {PATIENT: 17}, logs: none}")
 	run = submit()
 	if m.shows(run, "the site does not disclose the reason"); strings.Contains(m.must("ada", "logs", run), "patient") {

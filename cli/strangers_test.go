@@ -77,12 +77,12 @@ func (g *gates) tries(who, what string, refused error) {
 
 // raw connects by TLS alone. Whether a certificate is taken shows in the first answer.
 func raw(addr string, t *tls.Config) error {
-	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: hung}, "tcp", addr, t)
+	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: suite.HangTimeout}, "tcp", addr, t)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(hung))
+	_ = conn.SetDeadline(time.Now().Add(suite.HangTimeout))
 	if _, err := conn.Read(make([]byte, 1)); err != nil && strings.Contains(err.Error(), "tls: ") {
 		return err
 	}
@@ -91,7 +91,7 @@ func raw(addr string, t *tls.Config) error {
 
 // web asks for the run's status.
 func (g *gates) web(t *tls.Config, token string) error {
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: t}, Timeout: hung}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: t}, Timeout: suite.HangTimeout}
 	defer client.CloseIdleConnections()
 	r, err := http.NewRequest(http.MethodGet, "https://"+g.node.HTTPAddr()+"/status.json", nil)
 	if err != nil {
@@ -112,7 +112,7 @@ func (g *gates) web(t *tls.Config, token string) error {
 // wire connects to NATS, with the key whose seed is in a file.
 func (g *gates) wire(t *tls.Config, seed string) (*nats.Conn, error) {
 	options := []nats.Option{
-		nats.Timeout(hung), nats.Secure(t), nats.IgnoreDiscoveredServers(), nats.NoReconnect(),
+		nats.Timeout(suite.HangTimeout), nats.Secure(t), nats.IgnoreDiscoveredServers(), nats.NoReconnect(),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
 	}
 	if seed != "" {
@@ -135,12 +135,12 @@ func (g *gates) wired(t *tls.Config, seed string) error {
 
 // plain speaks to NATS without TLS.
 func (g *gates) plain() error {
-	conn, err := net.DialTimeout("tcp", strings.TrimPrefix(g.node.NATSURL(), "nats://"), hung)
+	conn, err := net.DialTimeout("tcp", strings.TrimPrefix(g.node.NATSURL(), "nats://"), suite.HangTimeout)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(hung))
+	_ = conn.SetDeadline(time.Now().Add(suite.HangTimeout))
 	if _, err := conn.Write([]byte("CONNECT {}\r\nPING\r\n")); err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func said(conn *nats.Conn, did error) error {
 	if did != nil {
 		return did
 	}
-	if err := conn.FlushTimeout(hung); err != nil {
+	if err := conn.FlushTimeout(suite.HangTimeout); err != nil {
 		return err
 	}
 	return conn.LastError()
@@ -188,7 +188,7 @@ func TestStrangers_Long(t *testing.T) {
 	ours, others := made("keys", c), made("others", c)
 	g.keys, g.node = ours("operator"), c.Nodes[0]
 	g.start("node-1", "node-2", "node-3", "worker-1", "worker-2")
-	g.commits(5)
+	g.awaitVersions(5)
 
 	g.strangers(ours("worker-1"))
 	g.foreigners(others)
@@ -319,10 +319,10 @@ func (g *gates) cutOff(before *keys.Folder) {
 	at := func() uint64 {
 		now := g.keys
 		g.keys = before // node-3 has the old list
-		asker := g.asker(g.cluster.Nodes[2])
+		asker := g.newStatusClient(g.cluster.Nodes[2])
 		g.keys = now
 		defer asker.Close()
-		ctx, cancel := context.WithTimeout(g.t.Context(), hung)
+		ctx, cancel := context.WithTimeout(g.t.Context(), suite.HangTimeout)
 		defer cancel()
 		s, err := asker.Status(ctx)
 		if err != nil {
@@ -332,7 +332,7 @@ func (g *gates) cutOff(before *keys.Folder) {
 	}
 	g.await("node-3 to be left behind", func() bool {
 		first := at()
-		g.commits(10)
+		g.awaitVersions(10)
 		return at() == first
 	})
 }

@@ -18,6 +18,7 @@ import (
 
 	"weir/cli/internal/remote"
 	"weir/internal/json"
+	"weir/internal/suite"
 	"weir/service"
 	"weir/service/keeper"
 	"weir/service/member"
@@ -86,7 +87,7 @@ func (m *team) found(servers int) *team {
 // hears waits until a machine has logged a text.
 func (m *team) hears(name, text string) {
 	m.t.Helper()
-	until(m.t, name+" says "+text, func() bool {
+	suite.WaitFor(m.t, name+" says "+text, func() bool {
 		log, _ := os.ReadFile(filepath.Join(m.dir, name+".log"))
 		return strings.Contains(string(log), text)
 	})
@@ -108,7 +109,7 @@ func (m *team) join(rules string, sites ...string) {
 		m.rules(name, rules)
 		m.start(name, "join", m.invite(name, "site"))
 	}
-	until(m.t, "the sites", func() bool {
+	suite.WaitFor(m.t, "the sites", func() bool {
 		all := m.members()
 		return !slices.ContainsFunc(sites, func(name string) bool { return all[name] != "here" })
 	})

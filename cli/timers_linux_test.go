@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/internal/suite"
 )
 
 // The threads that Go starts before main have the slack, too, and the process keeps its number.
@@ -27,7 +29,7 @@ func TestTimersOfNodesAreRelaxed(t *testing.T) {
 	}
 	defer up.Wait()                          //nolint:errcheck // it was interrupted
 	defer up.Process.Signal(syscall.SIGTERM) //nolint:errcheck // it may have ended
-	until(t, "slack of all threads", func() bool {
+	suite.WaitFor(t, "slack of all threads", func() bool {
 		files, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", up.Process.Pid))
 		if err != nil {
 			t.Fatal(err)
@@ -51,7 +53,7 @@ func TestProcessesInRealTimeStart(t *testing.T) {
 	if err := exec.Command("chrt", "--rr", "1", "true").Run(); err != nil {
 		t.Skip("a real-time policy wants chrt, and root:", err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.HangTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "chrt", "--rr", "1", "weir", "up").CombinedOutput()
 	if !strings.Contains(string(out), "which config?") {

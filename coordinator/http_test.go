@@ -20,6 +20,7 @@ import (
 	"weir/coordinator/quorum"
 	"weir/coordinator/web"
 	"weir/internal/json"
+	"weir/internal/suite"
 )
 
 // httpLab is a lab in real time, whose nodes show themselves over HTTP.
@@ -130,8 +131,7 @@ func get(t *testing.T, url string, header ...string) (int, string) {
 func statusUntil(t *testing.T, url, what string, wanted func(*web.Status) bool) web.Status {
 	t.Helper()
 	var last string
-	const hung = time.Minute // only what will never come takes as long
-	for began := time.Now(); time.Since(began) < hung; time.Sleep(20 * time.Millisecond) {
+	for began := time.Now(); time.Since(began) < suite.HangTimeout; time.Sleep(20 * time.Millisecond) {
 		_, last = get(t, url+"/status.json")
 		var s web.Status
 		if err := json.Unmarshal([]byte(last), &s); err != nil {

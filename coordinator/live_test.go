@@ -17,8 +17,7 @@ import (
 func seen(t *testing.T, b *headless.Browser, words ...string) {
 	t.Helper()
 	var text string
-	const hung = time.Minute // only what will never come takes as long
-	for began := time.Now(); time.Since(began) < hung; time.Sleep(50 * time.Millisecond) {
+	for began := time.Now(); time.Since(began) < suite.HangTimeout; time.Sleep(50 * time.Millisecond) {
 		text = evaluate[string](t, b, `document.querySelector("main").innerText`)
 		if slices.ContainsFunc(words, func(w string) bool { return strings.Contains(text, w) }) {
 			return

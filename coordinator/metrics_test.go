@@ -20,15 +20,15 @@ import (
 	"weir/config"
 	"weir/coordinator/quorum"
 	"weir/coordinator/web"
+	"weir/internal/suite"
 	"weir/keys"
 )
 
 // metricsUntil asks for the metrics until they have a line.
 func metricsUntil(t *testing.T, url, line string) string {
 	t.Helper()
-	const hung = time.Minute // only what will never come takes as long
 	text := ""
-	for began := time.Now(); time.Since(began) < hung; time.Sleep(20 * time.Millisecond) {
+	for began := time.Now(); time.Since(began) < suite.HangTimeout; time.Sleep(20 * time.Millisecond) {
 		if _, text = get(t, url+"/metrics"); strings.Contains(text, line) {
 			return text
 		}

@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"fmt"
-	"net"
 	"testing"
 
 	"go.uber.org/zap"
@@ -23,20 +22,8 @@ aggregate: {kind: fedavg}
 compress: {kind: topk, density: 0.03}
 stop: {versions: 40}`, workers))
 	l, cluster := newLab(t, cfg, 3), config.Cluster{Run: cfg.Name}
-	var listeners []net.Listener
-	findFreePort := func() int {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		listeners = append(listeners, listener)
-		return listener.Addr().(*net.TCPAddr).Port
-	}
 	for _, id := range l.ids {
-		cluster.Nodes = append(cluster.Nodes, config.Node{ID: id, Host: "127.0.0.1", NATS: findFreePort(), Routes: findFreePort()})
-	}
-	for _, listener := range listeners {
-		listener.Close()
+		cluster.Nodes = append(cluster.Nodes, config.Node{ID: id, Host: "127.0.0.1", NATS: suite.ReservePort(t), Routes: suite.ReservePort(t)})
 	}
 	servers, conns, hosted := map[string]*transport.Server{}, map[string]transport.Conn{}, map[string][]uint32{}
 	connect := func(name string) transport.Conn {

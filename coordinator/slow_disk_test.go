@@ -83,32 +83,43 @@ func TestFailoverOnSlowDisks(t *testing.T) {
 	}
 }
 
-// hanging has the next write of a node's disk take a while.
-type hanging struct {
-	mu   sync.Mutex
-	next map[string]time.Duration
+// stallingDisks delays the next write of a node's disk.
+type stallingDisks struct {
+	mu      sync.Mutex
+	next    map[string]time.Duration
+	beganAt time.Time // when the newest stalled write began
 }
 
-func (h *hanging) hang(node string, during time.Duration) {
+func (h *stallingDisks) stallNextWrite(node string, delay time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.next[node] = during
+	h.next[node] = delay
 }
 
-func (h *hanging) tune(c *Config) {
+// measureStall returns the time since the newest stalled write began. An idle leader writes nothing
+// for up to a second, so that is later than the call of stallNextWrite.
+func (h *stallingDisks) measureStall() time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return time.Since(h.beganAt)
+}
+
+func (h *stallingDisks) tune(c *Config) {
 	node := c.Node
 	c.diskWriteHook = func() error {
 		h.mu.Lock()
-		during := h.next[node]
-		delete(h.next, node)
+		delay := h.next[node]
+		if delete(h.next, node); delay > 0 {
+			h.beganAt = time.Now()
+		}
 		h.mu.Unlock()
-		time.Sleep(during)
+		time.Sleep(delay)
 		return nil
 	}
 }
 
-// patience is how long a leader waits for its disk.
-const patience = 5 * time.Second
+// diskWriteTimeout is how long a leader waits for its disk.
+const diskWriteTimeout = 5 * time.Second
 
 // A leader whose disk hangs gives way to another within seconds. When its disk answers again it
 // takes part as before, and nothing is lost or doubled. Told to end while the disk hangs, a node
@@ -117,22 +128,23 @@ func TestALeaderWhoseDiskHangs(t *testing.T) {
 	cfg := lossyConfig(t, "stop.time=100s")
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 3)
-		h := &hanging{next: map[string]time.Duration{}}
+		h := &stallingDisks{next: map[string]time.Duration{}}
 		l.tune = h.tune
 		b := newUpdateAudit(l)
 		l.begin(hosted)
 		for range 3 {
 			time.Sleep(10 * time.Second)
 			leader, _ := l.awaitLeader("")
-			h.hang(leader, 12*time.Second)
-			if _, took := l.awaitLeader(leader); took > patience+2*time.Second {
+			h.stallNextWrite(leader, 12*time.Second)
+			l.awaitLeader(leader)
+			if took := h.measureStall(); took > diskWriteTimeout+2*time.Second {
 				t.Errorf("another node leads after %v", took)
 			}
 		}
 		time.Sleep(15 * time.Second)
 		leader, _ := l.awaitLeader("")
-		h.hang(leader, 2*time.Minute)
-		time.Sleep(2 * patience)
+		h.stallNextWrite(leader, 2*time.Minute)
+		time.Sleep(2 * diskWriteTimeout)
 		began := time.Now()
 		l.nodes[leader].stop(context.Canceled)
 		if err := <-l.nodes[leader].done; !errors.Is(err, quorum.ErrDiskStalled) || time.Since(began) > 10*time.Second {

@@ -48,7 +48,7 @@ func TestAttached(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, delta, err := work(t, p, 1); err != nil || delta[4] != 2 {
+	if _, delta, err := runRound(t, p, 1); err != nil || delta[4] != 2 {
 		t.Error(delta, err)
 	}
 	p.Close()
@@ -65,7 +65,7 @@ func TestAttachedProgramDies(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	if _, _, err := work(t, p, 1); err == nil || !strings.Contains(err.Error(), "has closed its connection") {
+	if _, _, err := runRound(t, p, 1); err == nil || !strings.Contains(err.Error(), "has closed its connection") {
 		t.Error(err)
 	}
 	program.Wait() //nolint:errcheck // it was killed

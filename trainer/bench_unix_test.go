@@ -15,7 +15,7 @@ import (
 // out. Its cost is compared with one copy of the vector.
 func BenchmarkHandOver(b *testing.B) {
 	const dim = 25_000_000
-	p := must(b, Config{Processes: 1}, "big", fmt.Sprint(dim))
+	p := mustOpenPool(b, Config{Processes: 1}, "big", fmt.Sprint(dim))
 	x, delta := filled(dim), filled(dim)
 	b.Run("copy", func(b *testing.B) {
 		b.SetBytes(4 * dim)
@@ -38,7 +38,7 @@ func BenchmarkHandOver(b *testing.B) {
 func BenchmarkRounds(b *testing.B) {
 	for _, dim := range []int{7850, 159010} {
 		b.Run(fmt.Sprint(dim), func(b *testing.B) {
-			p := must(b, Config{Processes: 1}, "big", fmt.Sprint(dim))
+			p := mustOpenPool(b, Config{Processes: 1}, "big", fmt.Sprint(dim))
 			x := filled(dim)
 			next := make(chan struct{})
 			var all sync.WaitGroup

@@ -16,7 +16,7 @@ import (
 	"weir/problem"
 )
 
-// privateAnswers has what each client of playPrivate changes in a sound answer, and the error.
+// privateAnswers has what each client of makePrivate changes in a sound answer, and the error.
 var privateAnswers = []struct {
 	change message
 	why    string
@@ -31,8 +31,8 @@ var privateAnswers = []struct {
 	{message{"keeps state": true}, "keeps client state"},
 }
 
-// playPrivate is a trainer whose update shows the plan and the seed that it got.
-func playPrivate(p *faketrainer.Trainer) {
+// makePrivate is a trainer whose update shows the plan and the seed that it got.
+func makePrivate(p *faketrainer.Trainer) {
 	p.Describe["privacy"] = "sample"
 	p.Work = func(m message, _ []byte, x []float32) (message, []byte) {
 		plan := m["privacy"].(message)
@@ -78,7 +78,7 @@ func TestAnUpdateThatDoesNotFollowThePrivacyPlanIsWithheld(t *testing.T) {
 		t.Fatal(err)
 	}
 	for client, c := range privateAnswers {
-		report, delta, err := work(t, p, client)
+		report, delta, err := runRound(t, p, client)
 		var failure *problem.Failure
 		switch {
 		case c.why != "":
@@ -98,8 +98,8 @@ func TestTheSeedOfAPrivateRoundIsSecretOnACluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, first, firstErr := work(t, p, 0)
-	_, second, secondErr := work(t, p, 0)
+	_, first, firstErr := runRound(t, p, 0)
+	_, second, secondErr := runRound(t, p, 0)
 	if err := errors.Join(firstErr, secondErr); err != nil || slices.Equal(first, second) {
 		t.Error(first, second, err)
 	}

@@ -25,7 +25,7 @@ import (
 func TestMain(m *testing.M) {
 	suite.Isolate()
 	if faketrainer.IsTrainerProcess() {
-		play(os.Args[1], os.Args[2:])
+		serveFakeTrainer(os.Args[1], os.Args[2:])
 	}
 	processExitGracePeriod = time.Second
 	goleak.VerifyTestMain(m)
@@ -33,8 +33,8 @@ func TestMain(m *testing.M) {
 
 type message = faketrainer.Message
 
-// play is a trainer with T(x) = x - (client + 1) in each element.
-func play(how string, args []string) {
+// serveFakeTrainer is a trainer with T(x) = x - (client + 1) in each element.
+func serveFakeTrainer(how string, args []string) {
 	p := &faketrainer.Trainer{Dim: 5}
 	p.Describe = message{
 		"tensors": []any{
@@ -57,8 +57,8 @@ func play(how string, args []string) {
 			x[i] -= float32(client + 1)
 		}
 		done := message{"loss": 2.5, "rms": 3, "steps": 4}
-		if client == 1 { // the others are well
-			misbehave(p, how, args, x, done)
+		if client == 1 { // the other clients never fail
+			injectFailure(p, how, args, x, done)
 		}
 		return done, append(state, byte(client))
 	}
@@ -79,17 +79,20 @@ func play(how string, args []string) {
 			if m["client"] != p.Welcome["client"] {
 				panic(fmt.Sprintf("client %v works for client %v", p.Welcome["client"], m["client"]))
 			}
-			if rounds++; rounds == 3 && m["client"] == 1. && isFirst(args) {
+			if rounds++; rounds == 3 && m["client"] == 1. && createMarker(args) {
 				os.Exit(5)
 			}
 			return message{"steps": rounds}, nil
 		}
 	case "private":
-		playPrivate(p)
-	case "heeds":
+		makePrivate(p)
+	case "watches the cancel flag":
 		p.Work = func(m message, _ []byte, _ []float32) (message, []byte) {
-			for i := 0; i < 1000 && m["client"] == 1. && !p.Cancelled(m); i++ {
-				time.Sleep(10 * time.Millisecond)
+			if m["client"] == 1. {
+				createMarker(args)
+				if !suite.PollUntil(func() bool { return p.Cancelled(m) }) {
+					panic("the round was not cancelled")
+				}
 			}
 			return nil, nil
 		}
@@ -105,7 +108,7 @@ func play(how string, args []string) {
 	case "overlaps":
 		p.Describe["tensors"].([]any)[1].(message)["at"] = 0
 	case "changes":
-		if !isFirst(args) {
+		if !createMarker(args) {
 			p.Describe["tensors"].([]any)[0].(message)["shape"] = []int{4, 1}
 		}
 	case "big":
@@ -118,8 +121,13 @@ func play(how string, args []string) {
 	p.Serve()
 }
 
-// isFirst reports whether the file of the first argument is new, and creates it.
-func isFirst(args []string) bool {
+func fileExists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// createMarker creates the file that the first argument names, and reports whether it is new.
+func createMarker(args []string) bool {
 	f, err := os.OpenFile(args[0], os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
 		return false
@@ -128,33 +136,39 @@ func isFirst(args []string) bool {
 	return true
 }
 
-// misbehave does what a program does that fails in the middle of a round.
-func misbehave(p *faketrainer.Trainer, how string, args []string, x []float32, done message) {
+// injectFailure does what a program does that fails in the middle of a round.
+func injectFailure(p *faketrainer.Trainer, how string, args []string, x []float32, done message) {
 	switch how {
 	case "past":
 		unsafe.Slice(&x[0], len(x)+1)[len(x)] = 1
-	case "slow":
-		time.Sleep(time.Second)
+	case "blocks": // until the test removes the marker
+		if createMarker(args) && !suite.PollUntil(func() bool { return !fileExists(args[0]) }) {
+			panic("the test has not released the round")
+		}
+	case "blocks, then dies":
+		injectFailure(p, "blocks", args, x, done)
+		os.Exit(5)
 	case "changes":
 		os.Exit(5)
 	case "exits":
-		if isFirst(args) {
+		if createMarker(args) {
 			os.Exit(5)
 		}
 	case "dies":
 		fmt.Println("last words")
 		panic(syscall.Kill(os.Getpid(), syscall.SIGKILL))
 	case "hangs":
-		if isFirst(args) {
+		if !fileExists(args[0]) {
 			stacks := make(chan os.Signal, 1)
 			signal.Notify(stacks, syscall.SIGUSR1)
+			signal.Ignore(syscall.SIGTERM)
+			createMarker(args)
 			<-stacks
 			fmt.Println("here are my stacks")
-			signal.Ignore(syscall.SIGTERM)
 			time.Sleep(time.Hour)
 		}
 	case "leaves a child":
-		if isFirst(args) {
+		if createMarker(args) {
 			child := exec.Command("sleep", "1000")
 			child.ExtraFiles = []*os.File{p.Socket()}
 			child.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // out of reach

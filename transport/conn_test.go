@@ -13,15 +13,13 @@ import (
 
 	"go.uber.org/goleak"
 
+	"weir/internal/suite"
 	"weir/protocol"
 	. "weir/transport"
 	"weir/transport/transporttest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// patience is how long a test waits for what should come at once.
-const patience = 20 * time.Second
 
 // ends makes connections with the given names to one network.
 type ends func(t *testing.T, names ...string) []Conn
@@ -40,15 +38,15 @@ var networks = map[string]ends{
 	},
 }
 
-// onEach runs a test on every network.
-func onEach(t *testing.T, names []string, test func(t *testing.T, conns []Conn)) {
+// runOnEachNetwork runs a test on every network.
+func runOnEachNetwork(t *testing.T, names []string, test func(t *testing.T, conns []Conn)) {
 	for network, connect := range networks {
 		t.Run(network, func(t *testing.T) { test(t, connect(t, names...)) })
 	}
 }
 
-// inbox subscribes and returns the messages as they come.
-func inbox(t *testing.T, c Conn, subject, group string) <-chan Message {
+// subscribeTo subscribes and returns the messages as they come.
+func subscribeTo(t *testing.T, c Conn, subject, group string) <-chan Message {
 	t.Helper()
 	got := make(chan Message, 10000)
 	if _, err := c.Subscribe(subject, group, func(m Message) { got <- m }); err != nil {
@@ -69,16 +67,16 @@ func receive(t *testing.T, from <-chan Message) Message {
 	select {
 	case m := <-from:
 		return m
-	case <-time.After(patience):
+	case <-time.After(suite.HangTimeout):
 		t.Fatal("no message came")
 		panic("unreachable")
 	}
 }
 
 func TestPublish(t *testing.T) {
-	onEach(t, []string{"a", "b"}, func(t *testing.T, c []Conn) {
-		exact, wild := inbox(t, c[1], "x.1", ""), inbox(t, c[1], "x.*", "")
-		own := inbox(t, c[0], "x.1", "")
+	runOnEachNetwork(t, []string{"a", "b"}, func(t *testing.T, c []Conn) {
+		exact, wild := subscribeTo(t, c[1], "x.1", ""), subscribeTo(t, c[1], "x.*", "")
+		own := subscribeTo(t, c[0], "x.1", "")
 		data := []byte("hello")
 		if err := c[0].Publish("x.1", data); err != nil {
 			t.Fatal(err)
@@ -102,8 +100,8 @@ func TestPublish(t *testing.T) {
 }
 
 func TestOrder(t *testing.T) {
-	onEach(t, []string{"a", "b"}, func(t *testing.T, c []Conn) {
-		got := inbox(t, c[1], "s", "")
+	runOnEachNetwork(t, []string{"a", "b"}, func(t *testing.T, c []Conn) {
+		got := subscribeTo(t, c[1], "s", "")
 		const n = 5000
 		for i := range n {
 			publish(t, c[0], "s", fmt.Sprint(i))
@@ -117,9 +115,9 @@ func TestOrder(t *testing.T) {
 }
 
 func TestGroupMembersShare(t *testing.T) {
-	onEach(t, []string{"a", "b", "c"}, func(t *testing.T, c []Conn) {
-		b, d := inbox(t, c[1], "s", "group"), inbox(t, c[2], "s", "group")
-		all := inbox(t, c[2], "s", "")
+	runOnEachNetwork(t, []string{"a", "b", "c"}, func(t *testing.T, c []Conn) {
+		b, d := subscribeTo(t, c[1], "s", "group"), subscribeTo(t, c[2], "s", "group")
+		all := subscribeTo(t, c[2], "s", "")
 		const n = 200
 		for i := range n {
 			publish(t, c[0], "s", fmt.Sprint(i))
@@ -132,7 +130,7 @@ func TestGroupMembersShare(t *testing.T) {
 				seen = append(seen, string(m.Data))
 			case m := <-d:
 				seen = append(seen, string(m.Data))
-			case <-time.After(patience):
+			case <-time.After(suite.HangTimeout):
 				t.Fatalf("only %d came", len(seen))
 			}
 		}
@@ -147,7 +145,7 @@ func TestGroupMembersShare(t *testing.T) {
 }
 
 func TestRequest(t *testing.T) {
-	onEach(t, []string{"a", "b", "c"}, func(t *testing.T, c []Conn) {
+	runOnEachNetwork(t, []string{"a", "b", "c"}, func(t *testing.T, c []Conn) {
 		if _, err := c[0].Request(t.Context(), "ask", nil); !errors.Is(err, ErrNoResponders) {
 			t.Fatalf("nobody is there: got %v, want ErrNoAnswer", err)
 		}
@@ -164,9 +162,9 @@ func TestRequest(t *testing.T) {
 		var asking sync.WaitGroup
 		for i := range 50 {
 			asking.Go(func() {
-				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				ctx, cancel := context.WithTimeout(t.Context(), suite.HangTimeout)
 				defer cancel()
-				answer, err := retry(ctx, c[0], "ask", fmt.Sprint(i))
+				answer, err := retryRequest(ctx, c[0], "ask", fmt.Sprint(i))
 				if want := fmt.Sprintf("answer to %d", i); err != nil || string(answer) != want {
 					t.Errorf("got %q, %v, want %q", answer, err, want)
 				}
@@ -181,8 +179,8 @@ func TestRequest(t *testing.T) {
 	})
 }
 
-// retry asks until somebody is there: a subscription takes a moment to be known everywhere.
-func retry(ctx context.Context, c Conn, subject, question string) ([]byte, error) {
+// retryRequest asks until somebody is there: a subscription takes a moment to be known everywhere.
+func retryRequest(ctx context.Context, c Conn, subject, question string) ([]byte, error) {
 	for {
 		answer, err := c.Request(ctx, subject, []byte(question))
 		if !errors.Is(err, ErrNoResponders) {
@@ -192,9 +190,9 @@ func retry(ctx context.Context, c Conn, subject, question string) ([]byte, error
 	}
 }
 
-func TestWhatIsNoMessage(t *testing.T) {
-	onEach(t, []string{"a", "b"}, func(t *testing.T, c []Conn) {
-		got := inbox(t, c[1], "big", "")
+func TestInvalidMessagesAreRefused(t *testing.T) {
+	runOnEachNetwork(t, []string{"a", "b"}, func(t *testing.T, c []Conn) {
+		got := subscribeTo(t, c[1], "big", "")
 		if err := c[0].Publish("big", bytes.Repeat([]byte{1}, protocol.MaxMessage)); err != nil {
 			t.Fatal(err)
 		}
@@ -214,7 +212,7 @@ func TestWhatIsNoMessage(t *testing.T) {
 }
 
 func TestSubscriptionCloses(t *testing.T) {
-	onEach(t, []string{"a", "b"}, func(t *testing.T, c []Conn) {
+	runOnEachNetwork(t, []string{"a", "b"}, func(t *testing.T, c []Conn) {
 		got := make(chan Message, 10)
 		ready := make(chan Subscription, 1)
 		sub, err := c[1].Subscribe("s", "", func(m Message) {
@@ -226,7 +224,7 @@ func TestSubscriptionCloses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		mark := inbox(t, c[1], "mark", "")
+		mark := subscribeTo(t, c[1], "mark", "")
 		publish(t, c[0], "s", "1")
 		publish(t, c[0], "s", "dropped")
 		publish(t, c[0], "mark", "")
@@ -243,7 +241,7 @@ func TestSubscriptionCloses(t *testing.T) {
 }
 
 func TestClose(t *testing.T) {
-	onEach(t, []string{"a", "b"}, func(t *testing.T, c []Conn) {
+	runOnEachNetwork(t, []string{"a", "b"}, func(t *testing.T, c []Conn) {
 		handling, release := make(chan bool, 10), make(chan bool)
 		ended := false
 		_, err := c[1].Subscribe("s", "", func(Message) {

@@ -8,16 +8,17 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/internal/suite"
 	"weir/protocol"
 	. "weir/transport"
 )
 
 // An order waits for a leader that can be heard, but not yet reached.
 func TestAnOrderIsRepeatedUntilALeaderTakesIt(t *testing.T) {
-	c, folder := guarded(t, 1)
+	c, folder := newClusterWithKeys(t, 1)
 	s := start(t, ServerConfig{Cluster: c, Node: "node-1", Keys: folder("node-1"), Log: zap.NewNop()})
 	leader := dial(t, DialConfig{Cluster: c, Name: "node-1", Keys: folder("node-1"), Server: s, Log: zap.NewNop()})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.HangTimeout)
 	defer cancel()
 	done, operator := make(chan error, 1), folder("operator")
 	go func() { done <- SendControl(ctx, c, operator, protocol.Control{}) }()

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
+	"weir/internal/suite"
 	. "weir/transport"
 )
 
@@ -36,20 +37,22 @@ func startAnsweringNode(t *testing.T, c config.Cluster, id string) *Server {
 	return s
 }
 
+// requestOnce returns the answer to a request, or nil if it may have been lost. Its callers retry.
+func requestOnce(t *testing.T, conn Conn, subject string, data []byte) []byte {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	answer, _ := conn.Request(ctx, subject, data) //nolint:errcheck // the answer is nil
+	return answer
+}
+
 // awaitAnswer asks a node over the connection that choose returns until the node answers.
-func awaitAnswer(t *testing.T, choose func(node string) Conn, node string, data []byte) Conn {
+func awaitAnswer(t *testing.T, choose func(node string) Conn, node string, data []byte) (conn Conn) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		if conn := choose(node); conn != nil {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			answer, _ := conn.Request(ctx, "ask."+node, data) //nolint:errcheck // the loop retries
-			if cancel(); slices.Equal(answer, data) {
-				return conn
-			}
-		}
-	}
-	t.Fatalf("%s does not answer", node)
-	return nil
+	suite.WaitFor(t, "an answer of "+node, func() bool {
+		conn = choose(node)
+		return conn != nil && slices.Equal(requestOnce(t, conn, "ask."+node, data), data)
+	})
+	return conn
 }
 
 func countRelayedBytes(servers []*Server) (bytes int64) {
@@ -61,7 +64,7 @@ func countRelayedBytes(servers []*Server) (bytes int64) {
 
 // Direct connections bypass the routes, take one connection at each node, and return after a restart.
 func TestDirectConnsBypassTheRoutes(t *testing.T) {
-	c := onLoopback(t, 3)
+	c := newLoopbackCluster(t, 3)
 	servers := startAnsweringNodes(t, c)
 	worker, data := dial(t, DialConfig{Cluster: c, Name: "worker-1", Log: zap.NewNop()}).(Router), make([]byte, 100_000)
 	for _, node := range worker.Nodes() {
@@ -94,7 +97,7 @@ func TestDirectConnsBypassTheRoutes(t *testing.T) {
 
 // A worker that reaches one node gets the other nodes' answers over the routes.
 func TestRoutesReplaceMissingDirectConns(t *testing.T) {
-	c := onLoopback(t, 3)
+	c := newLoopbackCluster(t, 3)
 	servers := startAnsweringNodes(t, c)
 	seen := c
 	seen.Nodes = slices.Clone(c.Nodes)
@@ -115,7 +118,7 @@ func TestRoutesReplaceMissingDirectConns(t *testing.T) {
 }
 
 func TestOwnNATSHasNoDirectConns(t *testing.T) {
-	c := onLoopback(t, 3)
+	c := newLoopbackCluster(t, 3)
 	startAnsweringNode(t, c, "node-1")
 	c.NATS.URL = c.Nodes[0].NATSURL()
 	worker := dial(t, DialConfig{Cluster: c, Name: "worker-1", Log: zap.NewNop()}).(Router)
@@ -126,7 +129,8 @@ func TestOwnNATSHasNoDirectConns(t *testing.T) {
 
 // A write to a leader that has gone silent ends when the worker turns to the next leader.
 func TestCloseOtherConnsInterruptsAWrite(t *testing.T) {
-	c := onLoopback(t, 2)
+	DisableWriteTimeout(t) // only the interruption can end the write
+	c := newLoopbackCluster(t, 2)
 	startAnsweringNode(t, c, "node-1")
 	worker := dial(t, DialConfig{Cluster: c, Name: "worker-1", Log: zap.NewNop()}).(Router)
 	listener, err := net.Listen("tcp", c.Nodes[1].NATSURL()[len("nats://"):])
@@ -142,28 +146,27 @@ func TestCloseOtherConnsInterruptsAWrite(t *testing.T) {
 		}
 	}()
 	var silent Conn
-	for deadline := time.Now().Add(patience); silent == nil; time.Sleep(5 * time.Millisecond) {
-		if silent = worker.DirectConn("node-2"); time.Now().After(deadline) {
-			t.Fatal("no direct connection")
-		}
-	}
-	began, wasTransmitting := time.Now(), make(chan bool, 1)
-	time.AfterFunc(200*time.Millisecond, func() {
-		for runtime.GOOS == "linux" && !IsTransmitting(silent) && time.Since(began) < time.Second {
-			time.Sleep(time.Millisecond)
-		}
-		wasTransmitting <- IsTransmitting(silent)
-		worker.CloseOtherConns("node-1")
+	suite.WaitFor(t, "a direct connection", func() bool {
+		silent = worker.DirectConn("node-2")
+		return silent != nil
 	})
-	for range 100 {
-		if err := silent.Publish("update", make([]byte, 256<<10)); err != nil {
-			t.Fatal(err)
+	written := make(chan error, 1)
+	go func() {
+		var err error
+		for i := 0; i < 100 && err == nil; i++ { // more than the sockets can buffer
+			err = silent.Publish("update", make([]byte, 256<<10))
 		}
+		written <- err
+	}()
+	suite.WaitFor(t, "a transmission", func() bool { return runtime.GOOS != "linux" || IsTransmitting(silent) })
+	select {
+	case err := <-written:
+		t.Fatal("the writes have not blocked:", err)
+	case <-time.After(200 * time.Millisecond): // lets the buffers fill; the test passes at any speed
 	}
-	if took := time.Since(began); took < 200*time.Millisecond || took > 6*time.Second {
-		t.Errorf("the writes took %v", took)
-	}
-	if runtime.GOOS == "linux" && !<-wasTransmitting || IsTransmitting(silent) {
-		t.Error("IsTransmitting does not follow the socket")
+	worker.CloseOtherConns("node-1")
+	suite.WaitFor(t, "the end of the writes", func() bool { return len(written) > 0 })
+	if err := <-written; err != nil || IsTransmitting(silent) {
+		t.Errorf("after the interruption: %v, transmitting: %v", err, IsTransmitting(silent))
 	}
 }

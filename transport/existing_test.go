@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"weir/internal/suite"
 	"weir/keys"
 	"weir/protocol"
 	. "weir/transport"
@@ -20,7 +21,7 @@ import (
 // A user's NATS that comes back with a smaller max_payload is named, does not end the connection
 // whatever is published meanwhile, and is used again once it carries large messages.
 func TestSmallerPayload(t *testing.T) {
-	c := onLoopback(t, 1)
+	c := newLoopbackCluster(t, 1)
 	c.NATS.URL = fmt.Sprintf("nats://127.0.0.1:%d", c.Nodes[0].NATS)
 	begin := func(payload int32) *server.Server {
 		s, err := server.NewServer(&server.Options{
@@ -37,11 +38,11 @@ func TestSmallerPayload(t *testing.T) {
 	first := begin(protocol.MaxMessage)
 	core, logged := observer.New(zap.ErrorLevel)
 	conn := dial(t, DialConfig{Cluster: c, Name: "worker-1", Log: zap.New(core)})
-	got := inbox(t, conn, "large", "")
+	got := subscribeTo(t, conn, "large", "")
 	large := make([]byte, protocol.MaxMessage/2)
 	until := func(what string, done func() bool) {
 		t.Helper()
-		for deadline := time.Now().Add(patience); !done(); time.Sleep(5 * time.Millisecond) {
+		for deadline := time.Now().Add(suite.HangTimeout); !done(); time.Sleep(5 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("%s: never; the log says %v", what, logged.All())
 			}
@@ -69,16 +70,16 @@ func TestSmallerPayload(t *testing.T) {
 
 // A worker that is told to move is at another server soon, with its subscriptions.
 func TestMove(t *testing.T) {
-	c := onLoopback(t, 2)
+	c := newLoopbackCluster(t, 2)
 	for _, n := range c.Nodes {
 		start(t, ServerConfig{Cluster: c, Node: n.ID, Log: zap.NewNop()})
 	}
 	conn := dial(t, DialConfig{Cluster: c, Name: "worker-1", Log: zap.NewNop()})
-	got := inbox(t, conn, "beat", "")
+	got := subscribeTo(t, conn, "beat", "")
 	at := func() string { return NATS(conn).ConnectedServerName() }
 	before := at()
 	conn.SwitchServer()
-	for deadline := time.Now().Add(patience); at() == before || at() == "" || len(got) == 0; time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(suite.HangTimeout); at() == before || at() == "" || len(got) == 0; time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("it was at %s and is at %q", before, at())
 		}
@@ -89,7 +90,7 @@ func TestMove(t *testing.T) {
 // The certificate of a user's NATS may be of an authority that the system does not know: nats.ca
 // names it, and so does the error without it.
 func TestPrivateAuthority(t *testing.T) {
-	c := onLoopback(t, 1)
+	c := newLoopbackCluster(t, 1)
 	dir := filepath.Join(t.TempDir(), "keys")
 	if _, err := keys.Make(dir, c, time.Hour); err != nil {
 		t.Fatal(err)

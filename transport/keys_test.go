@@ -22,10 +22,10 @@ import (
 	. "weir/transport"
 )
 
-// guarded is a cluster of n nodes and two workers with keys, and what it connects with.
-func guarded(t testing.TB, n int) (config.Cluster, func(name string) *keys.Folder) {
+// newClusterWithKeys is a cluster of n nodes and two workers with keys, and what it connects with.
+func newClusterWithKeys(t testing.TB, n int) (config.Cluster, func(name string) *keys.Folder) {
 	t.Helper()
-	c := onLoopback(t, n)
+	c := newLoopbackCluster(t, n)
 	for name, clients := range map[string]string{"alice": "0-2", "bob": "3"} {
 		w := config.Worker{ID: name}
 		if err := w.Clients.UnmarshalText([]byte(clients)); err != nil {
@@ -49,7 +49,7 @@ func guarded(t testing.TB, n int) (config.Cluster, func(name string) *keys.Folde
 // The whole of who may say what to whom, through two nodes: what somebody may not publish reaches
 // nobody.
 func TestRights(t *testing.T) {
-	c, folder := guarded(t, 2)
+	c, folder := newClusterWithKeys(t, 2)
 	conns := make(map[string]Conn)
 	logs := make(map[string]*observer.ObservedLogs)
 	servers := make(map[string]*Server)
@@ -96,7 +96,7 @@ func TestRights(t *testing.T) {
 		t.Run(test.who+" "+test.subject, func(t *testing.T) {
 			if strings.Contains(test.subject, "other") { // no node subscribes to it: the log must tell
 				publish(t, conns[test.who], test.subject, "")
-				complains(t, logs[test.who], publication, test.subject)
+				awaitWarning(t, logs[test.who], publication, test.subject)
 				return
 			}
 			got := make(chan Message, 100)
@@ -111,13 +111,13 @@ func TestRights(t *testing.T) {
 			defer sub.Close()
 			if !test.may {
 				publish(t, conns[test.who], test.subject, "")
-				complains(t, logs[test.who], publication, test.subject)
+				awaitWarning(t, logs[test.who], publication, test.subject)
 				if len(got) > 0 {
 					t.Error("it arrived all the same")
 				}
 				return
 			}
-			for deadline := time.Now().Add(patience); len(got) == 0; time.Sleep(time.Millisecond) {
+			for deadline := time.Now().Add(suite.HangTimeout); len(got) == 0; time.Sleep(time.Millisecond) {
 				publish(t, conns[test.who], test.subject, "")
 				if time.Now().After(deadline) {
 					t.Fatal("it did not arrive")
@@ -148,12 +148,12 @@ func TestRights(t *testing.T) {
 			}
 			defer sub.Close()
 			if test.may {
-				if n := complaints(logs[test.who], subscription, test.subject); n != 0 {
+				if n := countWarnings(logs[test.who], subscription, test.subject); n != 0 {
 					t.Errorf("it is forbidden")
 				}
 				return
 			}
-			complains(t, logs[test.who], subscription, test.subject)
+			awaitWarning(t, logs[test.who], subscription, test.subject)
 		})
 	}
 	// Questions are answered across nodes.
@@ -165,8 +165,8 @@ func TestRights(t *testing.T) {
 		}
 	}
 	for who, subject := range map[string]string{"alice": alice.Hello(), "bob": bob.Fetch(), "operator": operator.Control()} {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		if got, err := retry(ctx, conns[who], subject, ""); err != nil || string(got) != "yes" {
+		ctx, cancel := context.WithTimeout(t.Context(), suite.HangTimeout)
+		if got, err := retryRequest(ctx, conns[who], subject, ""); err != nil || string(got) != "yes" {
 			t.Errorf("%s asks on %s: %q, %v", who, subject, got, err)
 		}
 		cancel()
@@ -179,17 +179,17 @@ const (
 	subscription = "subscription to "
 )
 
-// complaints counts what a log says about a subject that is forbidden.
-func complaints(logged *observer.ObservedLogs, what, subject string) int {
+// countWarnings counts what a log says about a subject that is forbidden.
+func countWarnings(logged *observer.ObservedLogs, what, subject string) int {
 	return logged.Filter(func(e observer.LoggedEntry) bool {
 		text, _ := e.ContextMap()["error"].(string)
 		return strings.Contains(strings.ToLower(text), what+`"`+strings.ToLower(subject)+`"`)
 	}).Len()
 }
 
-func complains(t *testing.T, logged *observer.ObservedLogs, what, subject string) {
+func awaitWarning(t *testing.T, logged *observer.ObservedLogs, what, subject string) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); complaints(logged, what, subject) == 0; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(suite.HangTimeout); countWarnings(logged, what, subject) == 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("nobody says that %s is forbidden: %v", subject, logged.All())
 		}
@@ -198,9 +198,9 @@ func complains(t *testing.T, logged *observer.ObservedLogs, what, subject string
 
 // Who has no key, another run's key, or another run's authority does not get in.
 func TestStrangers(t *testing.T) {
-	c, folder := guarded(t, 1)
+	c, folder := newClusterWithKeys(t, 1)
 	start(t, ServerConfig{Cluster: c, Node: "node-1", Keys: folder("node-1"), Log: zap.NewNop()})
-	other, others := guarded(t, 1)
+	other, others := newClusterWithKeys(t, 1)
 
 	for _, test := range []struct {
 		name string
@@ -213,7 +213,7 @@ func TestStrangers(t *testing.T) {
 		{"keys of another worker", "alice", folder("bob"), "alice was given the keys of worker bob"},
 		{"an unknown nkey", "operator", impostor(t, folder("operator"), others("operator")), "not among the users"},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), suite.HangTimeout)
 		conn, err := Dial(ctx, DialConfig{Cluster: c, Name: test.as, Keys: test.keys, Log: zap.NewNop()})
 		cancel()
 		if err == nil {
@@ -233,17 +233,21 @@ func TestStrangers(t *testing.T) {
 
 // A worker that is started while it is banned logs that, and connects when the ban ends.
 func TestABannedWorkerRetries(t *testing.T) {
-	c, folder := guarded(t, 1)
+	c, folder := newClusterWithKeys(t, 1)
 	s := start(t, ServerConfig{Cluster: c, Node: "node-1", Keys: folder("node-1"), Log: zap.NewNop()})
-	s.Ban("alice", 500*time.Millisecond)
+	s.Ban("alice", suite.HangTimeout)
 	core, logged := observer.New(zap.WarnLevel)
+	go func() {
+		suite.PollUntil(func() bool { return logged.FilterMessageSnippet("temporarily banned").Len() > 0 })
+		s.Ban("alice", 100*time.Millisecond) // replaces the long ban
+	}()
 	conn, err := Dial(t.Context(), DialConfig{Cluster: c, Name: "alice", Keys: folder("alice"), Log: zap.New(core)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	conn.Close()
 	if logged.FilterMessageSnippet("temporarily banned").Len() != 1 {
-		t.Errorf("it says %v", logged.All())
+		t.Errorf("the worker logged %v", logged.All())
 	}
 }
 
@@ -258,29 +262,18 @@ func impostor(t *testing.T, trusts, has *keys.Folder) *keys.Folder {
 // A server with a certificate of another authority, or a plain TCP connection, does not become part
 // of the cluster.
 func TestStrangeServer(t *testing.T) {
-	c, folder := guarded(t, 2)
+	c, folder := newClusterWithKeys(t, 2)
 	core, logged := observer.New(zap.WarnLevel)
 	s := start(t, ServerConfig{Cluster: c, Node: "node-1", Keys: folder("node-1"), Log: zap.New(core)})
-	_, others := guarded(t, 2)
+	_, others := newClusterWithKeys(t, 2)
 	stranger := start(t, ServerConfig{Cluster: c, Node: "node-2", Keys: others("node-2"), Log: zap.NewNop()})
-	for deadline := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
-		if logged.Filter(func(e observer.LoggedEntry) bool { return strings.Contains(e.Message, "TLS") }).Len() > 0 {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("nobody complains about the certificate")
-		}
-	}
+	suite.WaitFor(t, "a warning about the certificate", func() bool { return logged.FilterMessageSnippet("TLS").Len() > 0 })
 	if n := s.NATS().NumRoutes(); n != 0 {
 		t.Errorf("%d routes to the stranger", n)
 	}
 	stranger.Close()
 	start(t, ServerConfig{Cluster: c, Node: "node-2", Keys: folder("node-2"), Log: zap.NewNop()})
-	for deadline := time.Now().Add(patience); s.NATS().NumRoutes() == 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the right one does not get in")
-		}
-	}
+	suite.WaitFor(t, "a route to the server with the right keys", func() bool { return s.NATS().NumRoutes() > 0 })
 	// A worker has no certificate, so the routes are closed to it.
 	conn, err := tls.Dial("tcp", c.Nodes[0].RoutesAddr(), folder("alice").ClientTLS())
 	if err != nil {
@@ -296,7 +289,7 @@ func TestStrangeServer(t *testing.T) {
 // others notice nothing.
 func TestRevoked_Long(t *testing.T) {
 	suite.Long(t)
-	c, folder := guarded(t, 2)
+	c, folder := newClusterWithKeys(t, 2)
 	first := folder("node-1")
 	s := start(t, ServerConfig{Cluster: c, Node: "node-1", Keys: first, Log: zap.NewNop()})
 	start(t, ServerConfig{Cluster: c, Node: "node-2", Keys: folder("node-2"), Log: zap.NewNop()})
@@ -304,10 +297,10 @@ func TestRevoked_Long(t *testing.T) {
 	c.Nodes = c.Nodes[:1] // by which nobody connects to the other
 	alice := dial(t, DialConfig{Cluster: c, Name: "alice", Keys: folder("alice"), Log: zap.NewNop()})
 	dial(t, DialConfig{Cluster: c, Name: "bob", Keys: folder("bob"), Log: zap.NewNop()})
-	until(t, "routes between the nodes", func() bool { return s.NATS().NumRoutes() > 0 })
+	suite.WaitFor(t, "routes between the nodes", func() bool { return s.NATS().NumRoutes() > 0 })
 
 	beat := NewSubjects(c.Run).Beat()
-	heard := inbox(t, alice, beat, "")
+	heard := subscribeTo(t, alice, beat, "")
 	c.Workers = slices.DeleteFunc(c.Workers, func(w config.Worker) bool { return w.ID == "bob" })
 	if _, err := keys.Add(filepath.Dir(filepath.Dir(first.Seed)), c, time.Hour, nil); err != nil {
 		t.Fatal(err)
@@ -319,9 +312,9 @@ func TestRevoked_Long(t *testing.T) {
 	if err := <-admitted; err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the end of the routes", func() bool { return s.NATS().NumRoutes() == 0 })
+	suite.WaitFor(t, "the end of the routes", func() bool { return s.NATS().NumRoutes() == 0 })
 	// he may go to node-2, which is no longer of this run
-	until(t, "the end of bob's connection", func() bool { return s.NATS().NumClients() == 2 })
+	suite.WaitFor(t, "the end of bob's connection", func() bool { return s.NATS().NumClients() == 2 })
 	if conn, err := Dial(ctx, DialConfig{Cluster: c, Name: "bob", Keys: folder("bob"), Log: zap.NewNop()}); err == nil {
 		conn.Close()
 		t.Error("bob connects again")
@@ -335,7 +328,7 @@ func TestRevoked_Long(t *testing.T) {
 
 // A worker whose key is renewed while it runs says what to do.
 func TestRenewedUnderAWorker(t *testing.T) {
-	c, folder := guarded(t, 1)
+	c, folder := newClusterWithKeys(t, 1)
 	node := folder("node-1")
 	s := start(t, ServerConfig{Cluster: c, Node: "node-1", Keys: node, Log: zap.NewNop()})
 	core, warnings := observer.New(zap.WarnLevel)
@@ -344,23 +337,13 @@ func TestRenewedUnderAWorker(t *testing.T) {
 		t.Fatal(err)
 	}
 	go node.Users.Watch(t.Context(), func(error) { _ = s.ReloadUsers() })
-	until(t, "a warning", func() bool { return warnings.FilterMessageSnippet("renewed or revoked").Len() > 0 })
-}
-
-// until waits for a condition.
-func until(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s never came", what)
-		}
-	}
+	suite.WaitFor(t, "a warning", func() bool { return warnings.FilterMessageSnippet("renewed or revoked").Len() > 0 })
 }
 
 // Raft's connections are mutual too.
 func TestPeers(t *testing.T) {
-	_, folder := guarded(t, 2)
-	_, others := guarded(t, 1)
+	_, folder := newClusterWithKeys(t, 2)
+	_, others := newClusterWithKeys(t, 1)
 	l, err := tls.Listen("tcp", "127.0.0.1:0", folder("node-1").PeerTLS())
 	if err != nil {
 		t.Fatal(err)
@@ -404,7 +387,7 @@ func TestPeers(t *testing.T) {
 
 // An existing NATS, with an nkey in a file.
 func TestExistingNATS(t *testing.T) {
-	c, folder := guarded(t, 1)
+	c, folder := newClusterWithKeys(t, 1)
 	alice := folder("alice")
 	opts := &server.Options{Host: "127.0.0.1", Port: -1, NoSigs: true, NoLog: true, Nkeys: []*server.NkeyUser{{Nkey: alice.Key}}}
 	s, err := server.NewServer(opts)
@@ -416,12 +399,12 @@ func TestExistingNATS(t *testing.T) {
 		s.Shutdown()
 		s.WaitForShutdown()
 	}()
-	if !s.ReadyForConnections(patience) {
+	if !s.ReadyForConnections(suite.HangTimeout) {
 		t.Fatal("not ready")
 	}
 	c.NATS = config.ExistingNATS{URL: s.ClientURL(), Credentials: alice.Seed}
 	conn := dial(t, DialConfig{Cluster: c, Name: "node-1", Log: zap.NewNop()})
-	got := inbox(t, conn, "s", "")
+	got := subscribeTo(t, conn, "s", "")
 	publish(t, conn, "s", "hello")
 	receive(t, got)
 

@@ -24,51 +24,46 @@ import (
 
 func init() {
 	networks["NATS"] = func(t *testing.T, names ...string) []Conn {
-		c := onLoopback(t, 1)
-		start(t, ServerConfig{Cluster: c, Node: "node-1", Log: quiet(t)})
+		c := newLoopbackCluster(t, 1)
+		start(t, ServerConfig{Cluster: c, Node: "node-1", Log: newWarningLogger(t)})
 		var conns []Conn
 		for _, name := range names {
-			conns = append(conns, dial(t, DialConfig{Cluster: c, Name: name, Log: quiet(t)}))
+			conns = append(conns, dial(t, DialConfig{Cluster: c, Name: name, Log: newWarningLogger(t)}))
 		}
 		return conns
 	}
 	networks["NATS in the process"] = func(t *testing.T, names ...string) []Conn {
-		c := onLoopback(t, 1)
-		s := start(t, ServerConfig{Cluster: c, Node: "node-1", Log: quiet(t)})
+		c := newLoopbackCluster(t, 1)
+		s := start(t, ServerConfig{Cluster: c, Node: "node-1", Log: newWarningLogger(t)})
 		var conns []Conn
 		for _, name := range names {
-			conns = append(conns, dial(t, DialConfig{Cluster: c, Name: name, Server: s, Log: quiet(t)}))
+			conns = append(conns, dial(t, DialConfig{Cluster: c, Name: name, Server: s, Log: newWarningLogger(t)}))
 		}
 		return conns
 	}
 }
 
-// onLoopback is a cluster of n nodes on ports that are free.
-func onLoopback(t testing.TB, n int) config.Cluster {
+// newLoopbackCluster is a cluster of n nodes on ports that are free.
+func newLoopbackCluster(t testing.TB, n int) config.Cluster {
 	t.Helper()
 	c := config.Cluster{Run: "test"}
 	for i := range n {
 		node := config.Node{ID: fmt.Sprintf("node-%d", i+1), Host: "127.0.0.1"}
 		for _, port := range []*int{&node.NATS, &node.Routes, &node.Raft, &node.HTTP} {
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer l.Close()
-			*port = l.Addr().(*net.TCPAddr).Port
+			*port = suite.ReservePort(t)
 		}
 		c.Nodes = append(c.Nodes, node)
 	}
 	return c
 }
 
-func quiet(t testing.TB) *zap.Logger {
+func newWarningLogger(t testing.TB) *zap.Logger {
 	return zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))
 }
 
 func start(t testing.TB, cfg ServerConfig) *Server {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.HangTimeout)
 	defer cancel()
 	s, err := StartServer(ctx, cfg)
 	if err != nil {
@@ -80,7 +75,7 @@ func start(t testing.TB, cfg ServerConfig) *Server {
 
 func dial(t testing.TB, cfg DialConfig) Conn {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.HangTimeout)
 	defer cancel()
 	c, err := Dial(ctx, cfg)
 	if err != nil {
@@ -93,7 +88,7 @@ func dial(t testing.TB, cfg DialConfig) Conn {
 // The leader's server dies: workers go to another, and the messages between those that are left go
 // on.
 func TestClusterLosesAServer(t *testing.T) {
-	c := onLoopback(t, 3)
+	c := newLoopbackCluster(t, 3)
 	var servers []*Server
 	for _, n := range c.Nodes {
 		servers = append(servers, start(t, ServerConfig{Cluster: c, Node: n.ID, Log: zap.NewNop()}))
@@ -108,36 +103,25 @@ func TestClusterLosesAServer(t *testing.T) {
 	var notes []<-chan Message
 	for i := range 6 {
 		w := dial(t, DialConfig{Cluster: c, Name: fmt.Sprintf("worker-%d", i), Log: zap.NewNop()})
-		workers, notes = append(workers, w), append(notes, inbox(t, w, "beat", ""))
+		workers, notes = append(workers, w), append(notes, subscribeTo(t, w, "beat", ""))
 	}
-	everybodyIsHeard := func() {
+	awaitAllAnswers := func() {
 		t.Helper()
 		var asking sync.WaitGroup
 		for i, w := range workers {
 			asking.Go(func() {
-				deadline := time.Now().Add(patience)
-				for {
-					ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-					answer, err := w.Request(ctx, fmt.Sprintf("hello.%d", i), nil)
-					cancel()
-					if err == nil && string(answer) == "hi" {
-						return
-					}
-					if time.Now().After(deadline) {
-						t.Errorf("worker %d gets no answer: %v", i, err)
-						return
-					}
-					time.Sleep(10 * time.Millisecond)
+				if !suite.PollUntil(func() bool { return string(requestOnce(t, w, fmt.Sprintf("hello.%d", i), nil)) == "hi" }) {
+					t.Errorf("worker %d gets no answer", i)
 				}
 			})
 		}
 		asking.Wait()
 	}
-	everybodyIsHeard()
+	awaitAllAnswers()
 	begin := time.Now()
 	servers[0].Close()
-	everybodyIsHeard()
-	t.Logf("everybody is heard %v after a server began to close", time.Since(begin).Round(time.Millisecond))
+	awaitAllAnswers()
+	t.Logf("all workers have an answer %v after a server began to close", time.Since(begin).Round(time.Millisecond))
 	publish(t, answerer, "beat", "after")
 	for i := range workers {
 		for string(receive(t, notes[i]).Data) != "after" {
@@ -145,19 +129,19 @@ func TestClusterLosesAServer(t *testing.T) {
 	}
 	again := start(t, ServerConfig{Cluster: c, Node: "node-1", Log: zap.NewNop()}) // it is welcome
 	back := dial(t, DialConfig{Cluster: c, Name: "node-1", Server: again, Log: zap.NewNop()})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.HangTimeout)
 	defer cancel()
-	if answer, err := retry(ctx, back, "hello.x", ""); err != nil || string(answer) != "hi" {
+	if answer, err := retryRequest(ctx, back, "hello.x", ""); err != nil || string(answer) != "hi" {
 		t.Errorf("through the server that is back: %q, %v", answer, err)
 	}
 }
 
 func TestConnectionComesBack(t *testing.T) {
-	c := onLoopback(t, 1)
+	c := newLoopbackCluster(t, 1)
 	server := start(t, ServerConfig{Cluster: c, Node: "node-1", Log: zap.NewNop()})
 	core, logged := observer.New(zap.InfoLevel)
 	conn := dial(t, DialConfig{Cluster: c, Name: "worker-1", Log: zap.New(core)})
-	got := inbox(t, conn, "s", "")
+	got := subscribeTo(t, conn, "s", "")
 	server.Close()
 	for range 3000 { // 12 MB, more than is kept for later
 		if err := conn.Publish("elsewhere", make([]byte, 4096)); err != nil {
@@ -165,18 +149,14 @@ func TestConnectionComesBack(t *testing.T) {
 		}
 	}
 	start(t, ServerConfig{Cluster: c, Node: "node-1", Log: zap.NewNop()})
-	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
+	suite.WaitFor(t, "a message over the restored connection", func() bool {
 		publish(t, conn, "s", "again")
-		if len(got) > 0 {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the connection did not come back")
-		}
-	}
+		return len(got) > 0
+	})
 	for _, event := range []string{"disconnected", "connected again"} {
+		suite.WaitFor(t, event, func() bool { return logged.FilterMessage(event).Len() > 0 }) // another goroutine logs it
 		if n := logged.FilterMessage(event).Len(); n != 1 {
-			t.Errorf("%q stands %d times in the log, want once", event, n)
+			t.Errorf("%q was logged %d times, want once", event, n)
 		}
 	}
 }
@@ -184,7 +164,7 @@ func TestConnectionComesBack(t *testing.T) {
 // To subscribe in the moment in which a connection is lost is no error: it comes back.
 func TestSubscribeWhileDisconnected_Long(t *testing.T) {
 	suite.Long(t)
-	c := onLoopback(t, 2)
+	c := newLoopbackCluster(t, 2)
 	for _, n := range c.Nodes {
 		start(t, ServerConfig{Cluster: c, Node: n.ID, Log: zap.NewNop()})
 	}
@@ -216,14 +196,14 @@ func TestSubscribeWhileDisconnected_Long(t *testing.T) {
 // The leader is found though the first server has no route to it.
 func TestAwaitElsewhere(t *testing.T) {
 	t.Parallel()
-	c := onLoopback(t, 2)
+	c := newLoopbackCluster(t, 2)
 	first, leader := c, c
 	first.Nodes, leader.Nodes = c.Nodes[:1], c.Nodes[1:]
 	start(t, ServerConfig{Cluster: first, Node: "node-1", Log: zap.NewNop()})
 	conn := dial(t, DialConfig{Cluster: c, Name: "operator", Log: zap.NewNop()})
 	start(t, ServerConfig{Cluster: leader, Node: "node-2", Log: zap.NewNop()})
 	beats, subjects := dial(t, DialConfig{Cluster: leader, Name: "node-2", Log: zap.NewNop()}), NewSubjects("run")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.HangTimeout)
 	var beating sync.WaitGroup
 	beating.Go(func() {
 		for ctx.Err() == nil {
@@ -244,17 +224,17 @@ func TestAwaitElsewhere(t *testing.T) {
 func TestServerFallsSilent_Long(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	c := onLoopback(t, 2)
+	c := newLoopbackCluster(t, 2)
 	core, logged := observer.New(zap.InfoLevel)
 	start(t, ServerConfig{Cluster: c, Node: "node-1", Log: zap.NewNop()})
 	seen := c
 	seen.Nodes = slices.Clone(c.Nodes)
-	silence := deafProxy(t, c.Nodes[0].NATS, &seen.Nodes[0].NATS)
+	silence := startBlackholeProxy(t, c.Nodes[0].NATS, &seen.Nodes[0].NATS)
 	conn := dial(t, DialConfig{Cluster: seen, Name: "worker-1", Log: zap.New(core)})
-	got := inbox(t, conn, "s", "")
+	got := subscribeTo(t, conn, "s", "")
 	start(t, ServerConfig{Cluster: c, Node: "node-2", Log: zap.NewNop()})
 	close(silence)
-	for deadline := time.Now().Add(patience); len(got) == 0; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(suite.HangTimeout); len(got) == 0; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("the connection holds on to a silent server: %v", logged.All())
 		}
@@ -265,9 +245,9 @@ func TestServerFallsSilent_Long(t *testing.T) {
 	}
 }
 
-// deafProxy forwards what comes to a new port of this machine, until silence is closed; then it
+// startBlackholeProxy forwards what comes to a new port of this machine, until silence is closed; then it
 // forwards nothing more and hangs nothing up.
-func deafProxy(t *testing.T, to int, port *int) (silence chan struct{}) {
+func startBlackholeProxy(t *testing.T, to int, port *int) (silence chan struct{}) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -321,7 +301,7 @@ func deafProxy(t *testing.T, to int, port *int) (silence chan struct{}) {
 
 func TestPortInUse(t *testing.T) {
 	for _, which := range []string{"nats", "routes"} {
-		c := onLoopback(t, 1)
+		c := newLoopbackCluster(t, 1)
 		port := c.Nodes[0].NATS
 		if which == "routes" {
 			port = c.Nodes[0].Routes
@@ -340,7 +320,7 @@ func TestPortInUse(t *testing.T) {
 
 // 16 clients send a window each at once, to a subscriber that is slow at first.
 func TestBurst(t *testing.T) {
-	c := onLoopback(t, 1)
+	c := newLoopbackCluster(t, 1)
 	s := start(t, ServerConfig{Cluster: c, Node: "node-1", Log: zap.NewNop()})
 	leader := dial(t, DialConfig{Cluster: c, Name: "node-1", Server: s, Log: zap.NewNop()})
 	const clients, size = 16, 256 << 10
@@ -373,14 +353,14 @@ func TestBurst(t *testing.T) {
 			if !whole {
 				t.Fatal("a message was cut")
 			}
-		case <-time.After(patience):
+		case <-time.After(suite.HangTimeout):
 			t.Fatalf("%d of %d messages came", i, clients*protocol.MaxInFlight)
 		}
 	}
 }
 
 func TestDialGivesUpWithItsContext(t *testing.T) {
-	c := onLoopback(t, 1)
+	c := newLoopbackCluster(t, 1)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	_, err := Dial(ctx, DialConfig{Cluster: c, Name: "worker-1", Log: zap.NewNop()})
@@ -394,7 +374,7 @@ func BenchmarkPublish(b *testing.B) {
 	for _, size := range []int{4 << 10, 256 << 10} {
 		for _, secure := range []string{"plain", "TLS"} {
 			b.Run(fmt.Sprintf("%dKiB/%s", size>>10, secure), func(b *testing.B) {
-				c, folder := guarded(b, 1)
+				c, folder := newClusterWithKeys(b, 1)
 				node, worker := folder("node-1"), folder("alice")
 				if secure == "plain" {
 					node, worker = nil, nil

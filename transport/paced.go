@@ -18,13 +18,14 @@ const (
 	slowStartLimitBytes         = 1 << 20  // a fast link doubles its window up to this size
 	maxChunkBytes               = 16 << 10 // unless the window holds more than chunksPerLargeWindow of them
 	chunksPerLargeWindow        = 8
-	writeStallTimeout           = 8 * time.Second
 	minThroughputSampleDuration = 250 * time.Millisecond // a rate sample needs this much time and minThroughputSampleBytes
 	minThroughputSampleBytes    = 16 << 10
 	maxThroughputSampleDuration = 1500 * time.Millisecond // on a slow link a sample ends after this time, with fewer bytes
 	connectionIdleThreshold     = 100 * time.Millisecond
 	drainPollInterval           = 5 * time.Millisecond
 )
+
+var writeStallTimeout = 8 * time.Second // a test lengthens it
 
 // dialPaced opens a connection whose writes are paced.
 func dialPaced(ctx context.Context, network, address string) (*pacedConn, error) {

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// alone starts raft on a node of a network, with a log that continues with later entries.
-func alone(t *testing.T, node *MemoryEndpoint, members []raft.Server, later ...*raft.Log) (*raft.Raft, *raft.InmemStore) {
+// startRaft starts raft on a node of a network, with a log that continues with later entries.
+func startRaft(t *testing.T, node *MemoryEndpoint, members []raft.Server, later ...*raft.Log) (*raft.Raft, *raft.InmemStore) {
 	t.Helper()
 	e := &electionFilter{Network: node, rpcs: make(chan raft.RPC), stop: make(chan struct{}), membership: &membership{}}
 	go e.forwardRPCs()
@@ -38,52 +38,56 @@ func alone(t *testing.T, node *MemoryEndpoint, members []raft.Server, later ...*
 	return r, logs
 }
 
-// by is the head of a leader's messages.
-func by(leader string) raft.RPCHeader {
+// newRPCHeader returns the header of a leader's messages.
+func newRPCHeader(leader string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader), Addr: []byte(leader)}
 }
 
 // A leader was killed with an entry that only it had, and starts again. The next leader's messages
 // may say that as many entries are committed before they compare that one: it must not be applied.
 func TestEntriesOfALostTermAreNotApplied(t *testing.T) {
-	a := NewMemoryNetwork().Add("a")
-	_, b := raft.NewInmemTransport("b")
-	b.Connect("a", a.InmemTransport)
-	members := []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}, {ID: "c", Address: "c"}}
-	r, _ := alone(t, a, members, &raft.Log{Index: 2, Term: 2, Type: raft.LogCommand, Data: []byte("nobody else has this")})
-	message := raft.AppendEntriesRequest{RPCHeader: by("b"), Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, LeaderCommitIndex: 7}
-	var answer raft.AppendEntriesResponse
-	if err := b.AppendEntries("a", "a", &message, &answer); err != nil || !answer.Success {
-		t.Fatal(answer, err)
-	}
-	if at := r.CommitIndex(); at != 1 {
-		t.Errorf("entries up to %d count as committed, want 1", at)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		a := NewMemoryNetwork().Add("a")
+		_, b := raft.NewInmemTransport("b")
+		b.Connect("a", a.InmemTransport)
+		members := []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}, {ID: "c", Address: "c"}}
+		r, _ := startRaft(t, a, members, &raft.Log{Index: 2, Term: 2, Type: raft.LogCommand, Data: []byte("nobody else has this")})
+		message := raft.AppendEntriesRequest{RPCHeader: newRPCHeader("b"), Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, LeaderCommitIndex: 7}
+		var answer raft.AppendEntriesResponse
+		if err := b.AppendEntries("a", "a", &message, &answer); err != nil || !answer.Success {
+			t.Fatal(answer, err)
+		}
+		if at := r.CommitIndex(); at != 1 {
+			t.Errorf("entries up to %d count as committed, want 1", at)
+		}
+	})
 }
 
 // A leader that hears the next one's heartbeat writes no entry with the next one's term.
 func TestLeaderWritesNothingInTheNextTerm(t *testing.T) {
-	a := NewMemoryNetwork().Add("a")
-	r, logs := alone(t, a, []raft.Server{{ID: "a", Address: "a"}})
-	<-r.LeaderCh()
-	if err := r.Barrier(0).Error(); err != nil {
-		t.Fatal(err)
-	}
-	const next = 1000
-	answer := make(chan raft.RPCResponse, 1)
-	a.heartbeatHandler(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: by("b"), Term: next}, RespChan: answer})
-	if got := <-answer; got.Error != nil {
-		t.Fatal(got.Error)
-	}
-	_ = r.Apply([]byte("late"), 0).Error() //nolint:errcheck // it leads no longer, or has not noticed
-	last, err := logs.LastIndex()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var entry raft.Log
-	if err := logs.GetLog(last, &entry); err != nil || entry.Term == next {
-		t.Errorf("entry %d is of term %d: %v", last, entry.Term, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		a := NewMemoryNetwork().Add("a")
+		r, logs := startRaft(t, a, []raft.Server{{ID: "a", Address: "a"}})
+		<-r.LeaderCh()
+		if err := r.Barrier(0).Error(); err != nil {
+			t.Fatal(err)
+		}
+		const next = 1000
+		answer := make(chan raft.RPCResponse, 1)
+		a.heartbeatHandler(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: newRPCHeader("b"), Term: next}, RespChan: answer})
+		if got := <-answer; got.Error != nil {
+			t.Fatal(got.Error)
+		}
+		_ = r.Apply([]byte("late"), 0).Error() //nolint:errcheck // it leads no longer, or has not noticed
+		last, err := logs.LastIndex()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var entry raft.Log
+		if err := logs.GetLog(last, &entry); err != nil || entry.Term == next {
+			t.Errorf("entry %d is of term %d: %v", last, entry.Term, err)
+		}
+	})
 }
 
 // ahead is a network in which the other node is in a later term, and refuses.

@@ -6,7 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
+
+	"weir/internal/suite"
 )
 
 func TestFolderIsTakenOnce(t *testing.T) {
@@ -89,7 +90,7 @@ func TestSharedOwnersExcludeLockAndAllStop(t *testing.T) {
 	if _, err := Lock(dir); !errors.Is(err, ErrLocked) {
 		t.Errorf("a shared folder was locked: %v", err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.HangTimeout)
 	defer cancel()
 	if err := StopOwner(ctx, dir); err != nil {
 		t.Errorf("not all owners have stopped: %v", err)
