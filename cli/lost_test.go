@@ -140,7 +140,7 @@ func (l *loss) damage() {
 	}
 }
 
-// followAdvice does what a node says that has ended.
+// followAdvice does what the error of a node that has exited advises.
 func (l *loss) followAdvice(node, said string) {
 	l.t.Helper()
 	switch {

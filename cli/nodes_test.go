@@ -180,7 +180,7 @@ func (m *machines) newStatusClient(n config.Node) *web.StatusClient {
 	return web.NewStatusClient([]string{"http://" + n.HTTPAddr()}, "", nil)
 }
 
-// status is what the newest of the nodes says.
+// status returns the status of the node with the newest version.
 func (m *machines) status() (newest web.Status) {
 	for _, n := range m.cluster.Nodes {
 		ctx, cancel := context.WithTimeout(m.t.Context(), time.Second)
@@ -194,14 +194,14 @@ func (m *machines) status() (newest web.Status) {
 	return newest
 }
 
-// awaitVersions waits until so many more versions are committed.
+// awaitVersions waits until a number of further versions are committed.
 func (m *machines) awaitVersions(more uint64) {
 	m.t.Helper()
 	first := m.awaitLeader()
 	m.await(fmt.Sprintf("%d versions after %d", more, first.Version), func() bool { return m.status().Version >= first.Version+more })
 }
 
-// awaitLeader waits for a leader, and returns what is said then.
+// awaitLeader waits for a leader, and returns the status at that time.
 func (m *machines) awaitLeader() (s web.Status) {
 	m.t.Helper()
 	m.await("a leader", func() bool {
@@ -279,7 +279,7 @@ func (m *machines) recorded(node string) map[[2]uint64]uint64 {
 	return all
 }
 
-// checkNothingIsLost holds what workers were told against the record of every node.
+// checkNothingIsLost compares the decisions that workers received with the record of every node.
 func (m *machines) checkNothingIsLost() {
 	m.t.Helper()
 	told := m.told()

@@ -99,7 +99,8 @@ func TestCanariesStayAtTheSites_Long(t *testing.T) {
 	seen[sampleRun] = m.watchAndFetch(sampleRun)
 	open := submit()
 	openSeen := m.watchAndFetch(open)
-	suite.WaitFor(t, "the logs of the run without privacy", func() bool { return strings.Contains(m.must("ada", "logs", open), canaries["print"]) })
+	suite.WaitFor(t, "the logs of the run without privacy",
+		func() bool { return strings.Contains(m.must("ada", "logs", open), canaries["print"]) })
 	m.addStoredFiles(openSeen, open)
 	for what, text := range canaries {
 		if findText(openSeen, text) == nil {

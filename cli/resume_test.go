@@ -98,7 +98,9 @@ func digest(t *testing.T, dir string) string {
 func TestAnUnfinishedExtensionKeepsTheFinalModel(t *testing.T) {
 	display.ProgressLineInterval = 0
 	dir, quiet := filepath.Join(t.TempDir(), "run"), console.Terminal{Out: io.Discard, Err: io.Discard}
-	args := []string{"sim", "quickstart", "--out", dir, "--set", "stop.versions=30", "--set", "checkpoint.every=1h", "--set", "evaluate.every=1"}
+	args := []string{
+		"sim", "quickstart", "--out", dir, "--set", "stop.versions=30", "--set", "checkpoint.every=1h", "--set", "evaluate.every=1",
+	}
 	status := run(args, quiet)
 	final, err := os.ReadFile(filepath.Join(dir, "model.safetensors"))
 	if status != exitOK || err != nil {
@@ -108,7 +110,8 @@ func TestAnUnfinishedExtensionKeepsTheFinalModel(t *testing.T) {
 	for _, version := range []string{"version 4 ", "version 16 "} {
 		ctx, cancel := context.WithCancel(t.Context())
 		extension := simCmd{Resume: dir, Set: []string{"stop.versions=40"}}
-		if err := extension.Run(ctx, console.Terminal{Out: io.Discard, Err: interrupter{version, cancel}}); !errors.Is(err, errAlreadyReported) {
+		err := extension.Run(ctx, console.Terminal{Out: io.Discard, Err: interrupter{version, cancel}})
+		if !errors.Is(err, errAlreadyReported) {
 			t.Fatalf("interrupted at %s: %v", version, err)
 		}
 		if kept, err := os.ReadFile(backup); err != nil || string(kept) != string(final) {

@@ -23,7 +23,8 @@ compress: {kind: topk, density: 0.03}
 stop: {versions: 40}`, workers))
 	l, cluster := newLab(t, cfg, 3), config.Cluster{Run: cfg.Name}
 	for _, id := range l.ids {
-		cluster.Nodes = append(cluster.Nodes, config.Node{ID: id, Host: "127.0.0.1", NATS: suite.ReservePort(t), Routes: suite.ReservePort(t)})
+		cluster.Nodes = append(cluster.Nodes,
+			config.Node{ID: id, Host: "127.0.0.1", NATS: suite.ReservePort(t), Routes: suite.ReservePort(t)})
 	}
 	servers, conns, hosted := map[string]*transport.Server{}, map[string]transport.Conn{}, map[string][]uint32{}
 	connect := func(name string) transport.Conn {

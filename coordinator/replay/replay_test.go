@@ -1,4 +1,4 @@
-package replay
+package replay_test
 
 import (
 	"bytes"
@@ -11,15 +11,16 @@ import (
 
 	"weir/config"
 	"weir/coordinator/raftlog"
+	"weir/coordinator/replay"
 	"weir/ledger"
 	"weir/replica"
 )
 
-// rewritten is a recorded log with the same entries but for what change makes of them.
-func rewritten(t *testing.T, entries [][]byte, change func([][]byte) [][]byte) (dir string) {
+// writeChangedLog records the entries as change returns them.
+func writeChangedLog(t *testing.T, entries [][]byte, change func([][]byte) [][]byte) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	r, err := OpenRecorder(dir)
+	r, err := replay.OpenRecorder(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,13 +42,13 @@ func first(entries [][]byte, k replica.Kind, from int) int {
 
 // A log is replayed from one folder or several, as far as it goes, and fails with the entry that
 // does not fit.
-func TestReplayTellsWhatIsWrong(t *testing.T) {
+func TestReplayNamesEachInconsistency(t *testing.T) {
 	cfg, err := config.Load("testdata/run.yaml", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var entries [][]byte
-	err = Read([]string{"../testdata/ledger"}, func(_ uint64, e []byte) error {
+	err = replay.Read([]string{"../testdata/ledger"}, func(_ uint64, e []byte) error {
 		entries = append(entries, slices.Clone(e))
 		return nil
 	})
@@ -68,7 +69,7 @@ func TestReplayTellsWhatIsWrong(t *testing.T) {
 		}
 		return dir
 	}
-	whole := rewritten(t, entries, same)
+	whole := writeChangedLog(t, entries, same)
 	for _, c := range []struct {
 		name    string
 		folders []string
@@ -77,29 +78,29 @@ func TestReplayTellsWhatIsWrong(t *testing.T) {
 		ends    bool // the run's end is in it
 	}{
 		{"whole", []string{whole}, "", nil, true},
-		{"half", []string{rewritten(t, entries, half)}, "", nil, false},
-		{"half and whole", []string{rewritten(t, entries, half), whole}, "", nil, true},
-		{"damaged", []string{damaged(rewritten(t, entries, same))}, "0000000001.log: record ", raftlog.ErrDamaged, false},
-		{"damaged and whole", []string{damaged(rewritten(t, entries, same)), whole}, "", nil, true},
-		{"a digest of another model", []string{rewritten(t, entries, func(e [][]byte) [][]byte {
+		{"half", []string{writeChangedLog(t, entries, half)}, "", nil, false},
+		{"half and whole", []string{writeChangedLog(t, entries, half), whole}, "", nil, true},
+		{"damaged", []string{damaged(writeChangedLog(t, entries, same))}, "0000000001.log: record ", raftlog.ErrDamaged, false},
+		{"damaged and whole", []string{damaged(writeChangedLog(t, entries, same)), whole}, "", nil, true},
+		{"a digest of another model", []string{writeChangedLog(t, entries, func(e [][]byte) [][]byte {
 			i := first(e, replica.DigestEntry, 0)
 			e[i] = replica.Digest{Version: 1, Digest: "abc"}.Append(nil)
 			return e
-		})}, "but abc in the log", ErrInconsistentLog, false},
-		{"a digest of no model", []string{rewritten(t, entries, func(e [][]byte) [][]byte {
+		})}, "but abc in the log", replay.ErrInconsistentLog, false},
+		{"a digest of no model", []string{writeChangedLog(t, entries, func(e [][]byte) [][]byte {
 			return slices.Insert(e, len(e)/2, replica.Digest{Version: 1 << 40, Digest: "abc"}.Append(nil))
-		})}, "a digest of version 1099511627776", ErrInconsistentLog, false},
-		{"time that falls", []string{rewritten(t, entries, func(e [][]byte) [][]byte {
+		})}, "a digest of version 1099511627776", replay.ErrInconsistentLog, false},
+		{"time that falls", []string{writeChangedLog(t, entries, func(e [][]byte) [][]byte {
 			return slices.Insert(e, len(e)/2, replica.Command{Kind: ledger.Tick, Time: 1}.Append(nil))
-		})}, "the timestamp decreases by", ErrInconsistentLog, false},
-		{"two histories", []string{whole, rewritten(t, entries, func(e [][]byte) [][]byte {
+		})}, "the timestamp decreases by", replay.ErrInconsistentLog, false},
+		{"two histories", []string{whole, writeChangedLog(t, entries, func(e [][]byte) [][]byte {
 			i := first(e, replica.DigestEntry, len(e)/2)
 			e[i] = bytes.Repeat([]byte{byte(replica.DigestEntry)}, 9)
 			return e
-		})}, "the logs are from different runs", ErrInconsistentLog, false},
-		{"a gap", []string{rewritten(t, entries, half), rewritten(t, entries, same) + "/none"}, "no such file", nil, false},
+		})}, "the logs are from different runs", replay.ErrInconsistentLog, false},
+		{"a gap", []string{writeChangedLog(t, entries, half), writeChangedLog(t, entries, same) + "/none"}, "no such file", nil, false},
 	} {
-		r, err := Run(t.Context(), cfg, c.folders, nil)
+		r, err := replay.Run(t.Context(), cfg, c.folders, nil)
 		if c.says == "" {
 			if err != nil || (r.Stopped != "") != c.ends || r.Versions == 0 {
 				t.Errorf("%s: %+v, %v", c.name, r, err)
