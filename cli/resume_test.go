@@ -3,11 +3,13 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"weir/cli/console"
 	"weir/cli/internal/display"
@@ -27,8 +29,21 @@ func (i interrupter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func TestAResumedRunEndsWithTheSameBits(t *testing.T) {
+// interruptAtVersion runs a simulation, and interrupts it at a version's progress line. The clock
+// stands still meanwhile, because a run that has taken long skips lines.
+func interruptAtVersion(t *testing.T, sim simCmd, version int) {
+	t.Helper()
 	display.ProgressLineInterval = 0
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		err := sim.Run(ctx, console.Terminal{Out: io.Discard, Err: interrupter{fmt.Sprintf("version %d ", version), cancel}})
+		if !errors.Is(err, errAlreadyReported) {
+			t.Fatalf("interrupted at version %d: %v", version, err)
+		}
+	})
+}
+
+func TestAResumedRunEndsWithTheSameBits(t *testing.T) {
 	dir := t.TempDir()
 	config := filepath.Join(dir, "small.yaml")
 	err := os.WriteFile(config, []byte("problem: {model: {kind: logistic}}\nclients: {count: 12, concurrency: 6}\nstop: {versions: 12}\n"+
@@ -43,12 +58,7 @@ func TestAResumedRunEndsWithTheSameBits(t *testing.T) {
 		t.Fatalf("the whole run: exit status %d", got)
 	}
 
-	ctx, cancel := context.WithCancel(t.Context())
-	first := simCmd{Config: config, Out: parts}
-	err = first.Run(ctx, console.Terminal{Out: io.Discard, Err: interrupter{"version 5 ", cancel}})
-	if !errors.Is(err, errAlreadyReported) {
-		t.Fatalf("the interrupted run: %v", err)
-	}
+	interruptAtVersion(t, simCmd{Config: config, Out: parts}, 5)
 	if _, err := os.Stat(filepath.Join(parts, "checkpoint.bin")); err != nil {
 		t.Fatal(err)
 	}
@@ -56,14 +66,14 @@ func TestAResumedRunEndsWithTheSameBits(t *testing.T) {
 		t.Fatalf("the resumed run: exit status %d", got)
 	}
 	if want, got := digest(t, whole), digest(t, parts); got != want {
-		t.Errorf("the model's digest is %s, that of the run that was left in peace %s", got, want)
+		t.Errorf("the model's digest is %s, that of the uninterrupted run %s", got, want)
 	}
 	for _, kept := range []string{"best", "4", "8", "12"} {
 		model := filepath.Join("models", kept+".safetensors")
 		a, err := os.ReadFile(filepath.Join(whole, model))
 		b, other := os.ReadFile(filepath.Join(parts, model))
 		if err != nil || other != nil || string(a) != string(b) {
-			t.Errorf("%s differs from that of the run that was left in peace: %v, %v", model, err, other)
+			t.Errorf("%s differs from that of the uninterrupted run: %v, %v", model, err, other)
 		}
 	}
 
@@ -96,7 +106,6 @@ func digest(t *testing.T, dir string) string {
 
 // An extension begins at the last checkpoint, so one that ends early has an older model than the run had.
 func TestAnUnfinishedExtensionKeepsTheFinalModel(t *testing.T) {
-	display.ProgressLineInterval = 0
 	dir, quiet := filepath.Join(t.TempDir(), "run"), console.Terminal{Out: io.Discard, Err: io.Discard}
 	args := []string{
 		"sim", "quickstart", "--out", dir, "--set", "stop.versions=30", "--set", "checkpoint.every=1h", "--set", "evaluate.every=1",
@@ -107,15 +116,10 @@ func TestAnUnfinishedExtensionKeepsTheFinalModel(t *testing.T) {
 		t.Fatal(status, err)
 	}
 	backup := filepath.Join(dir, record.ModelBackupFile)
-	for _, version := range []string{"version 4 ", "version 16 "} {
-		ctx, cancel := context.WithCancel(t.Context())
-		extension := simCmd{Resume: dir, Set: []string{"stop.versions=40"}}
-		err := extension.Run(ctx, console.Terminal{Out: io.Discard, Err: interrupter{version, cancel}})
-		if !errors.Is(err, errAlreadyReported) {
-			t.Fatalf("interrupted at %s: %v", version, err)
-		}
+	for _, version := range []int{4, 16} {
+		interruptAtVersion(t, simCmd{Resume: dir, Set: []string{"stop.versions=40"}}, version)
 		if kept, err := os.ReadFile(backup); err != nil || string(kept) != string(final) {
-			t.Fatalf("interrupted at %s, the final model is lost: %v", version, err)
+			t.Fatalf("interrupted at version %d, the final model is lost: %v", version, err)
 		}
 	}
 	if status := run([]string{"sim", "--resume", dir}, quiet); status != exitOK || exists(backup) {

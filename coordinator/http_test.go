@@ -234,7 +234,7 @@ func TestNodesAskForReports(t *testing.T) {
 	s.startNodes()
 	select {
 	case <-asked:
-	case <-time.After(time.Minute):
+	case <-time.After(suite.HangTimeout):
 		t.Error("nobody asks node-3")
 	}
 }

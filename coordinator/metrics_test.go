@@ -150,7 +150,7 @@ func TestATokenForOthers(t *testing.T) {
 	defer asker.Close()
 	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
 		got, err := asker.Status(t.Context())
-		if time.Since(began) > time.Minute {
+		if time.Since(began) > suite.HangTimeout {
 			t.Fatalf("the nodes never know of each other: %v, %+v", err, got.Nodes)
 		}
 		if err == nil && got.Version > 3 && slices.ContainsFunc(got.Alarms,
