@@ -142,9 +142,13 @@ func TestATokenForOthers(t *testing.T) {
 	}
 	stranger := web.NewStatusClient(urls, "wrong", operator.ClientTLS())
 	defer stranger.Close()
-	if _, err := stranger.Status(t.Context()); !errors.Is(err, web.ErrToken) {
-		t.Errorf("with another token: %v", err)
-	}
+	suite.WaitFor(t, "the refusal of another token", func() bool { // a request may time out
+		_, err := stranger.Status(t.Context())
+		if err == nil {
+			t.Fatal("another token was accepted")
+		}
+		return errors.Is(err, web.ErrToken)
+	})
 	s.startWorker("worker-1", 0, 1, 2, 3, 4, 5)
 	asker := web.NewStatusClient(append([]string{"https://127.0.0.1:1"}, urls...), operator.Token, operator.ClientTLS())
 	defer asker.Close()

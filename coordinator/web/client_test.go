@@ -8,10 +8,11 @@ import (
 	"testing"
 
 	"weir/internal/json"
+	"weir/internal/suite"
 )
 
-// says starts a node that answers with a status, or with a text if there is none.
-func says(t *testing.T, s *Status, otherwise string) string {
+// startFakeNode starts a node that answers with a status, or with a text if there is none.
+func startFakeNode(t *testing.T, s *Status, otherwise string) string {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if s == nil {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -34,20 +35,20 @@ type unstartedNode struct{ Node }
 func (unstartedNode) Started() <-chan struct{} { return nil }
 func (unstartedNode) StartupStep() string      { return "is reading its log" }
 
-// A node that is cut off answers first, and says that nobody leads. The status is that of the
-// others, which says of both nodes that they do not hear what has become of them.
+// A node that is cut off answers first, and knows no leader. The result is the leader's status, in which
+// the nodes that the leader cannot reach have the roles that they report themselves.
 func TestNewestStatus(t *testing.T) {
 	cut := Status{Node: "node-1", Version: 3, Nodes: []NodeStatus{
 		{ID: "node-1", Role: RoleCandidate, Term: 7, Version: 3}, {ID: "node-2", Role: RoleGone}, {ID: "node-3", Role: RoleGone},
 	}}
-	well := Status{Node: "node-2", Leader: "node-2", Version: 90, Nodes: []NodeStatus{
+	healthy := Status{Node: "node-2", Leader: "node-2", Version: 90, Nodes: []NodeStatus{
 		{ID: "node-1", Role: RoleGone},
 		{ID: "node-2", Role: RoleLeader, Term: 5, Version: 90},
 		{ID: "node-3", Role: RoleGone},
 		{ID: "node-4", Role: RoleGone},
 		{ID: "node-5", Role: RoleGone},
 	}}
-	starting := says(t, nil, "node-3 is starting: it reads its log") // as 0.2.0 does
+	starting := startFakeNode(t, nil, "node-3 is starting: it reads its log") // as 0.2.0 does
 	reworded := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		response := httptest.NewRecorder()
 		(&Config{Node: "node-5"}).handler(unstartedNode{}).ServeHTTP(response, r)
@@ -55,8 +56,10 @@ func TestNewestStatus(t *testing.T) {
 		http.Error(w, "other words", response.Code)
 	}))
 	defer reworded.Close()
-	a := NewStatusClient([]string{says(t, &cut, ""), "http://127.0.0.1:1", starting, says(t, &well, ""), reworded.URL}, "", nil)
+	urls := []string{startFakeNode(t, &cut, ""), "http://127.0.0.1:1", starting, startFakeNode(t, &healthy, ""), reworded.URL}
+	a := NewStatusClient(urls, "", nil)
 	defer a.Close()
+	a.client.Timeout = suite.HangTimeout
 	s, err := a.NewestStatus(t.Context())
 	if err != nil {
 		t.Fatal(err)
