@@ -53,6 +53,7 @@ type workerCmd struct {
 	Emulate   bool          `help:"Slow down rounds and transfers to match clients.speed and clients.link."`
 	RealSpeed bool          `help:"With --emulate, slow down only the transfers."`
 	Drain     time.Duration `default:"25s" placeholder:"TIME" help:"How long the first Ctrl-C or SIGTERM waits for rounds in progress (default: ${default})."`
+	Resume    bool          `help:"If the run in --dir has failed, wait for the nodes to resume it, and do not exit."`
 	Rules     string        `hidden:"" help:"File with the rules of a site, which weir join writes."`
 }
 
@@ -91,7 +92,7 @@ func (c *workerCmd) Run(ctx context.Context, term console.Terminal) error {
 	w := worker.Config{
 		Name: c.ID, Clients: clients, Dir: c.Dir, Data: c.Data, Processes: c.Processes, Run: cfg, OwnProcess: true,
 		ReportsFailure: c.Job, Subjects: transport.NewSubjects(cluster.Run), Emulate: c.Emulate, KeepsRealSpeed: c.RealSpeed,
-		WillReturn: c.Job, Drain: c.Drain, Log: c.newLogger(term.Err, c.JSONLog).With(zap.String("worker", c.ID)),
+		WillReturn: c.Job, AwaitsResume: c.Resume, Drain: c.Drain, Log: c.newLogger(term.Err, c.JSONLog).With(zap.String("worker", c.ID)),
 	}
 	if w.Rules, err = worker.ReadSitePolicy(c.Rules); err != nil {
 		return console.Usagef("--rules: %v", err)

@@ -49,6 +49,8 @@ type Config struct {
 	OwnProcess bool
 	// ReportsFailure makes Run return ErrRunFailed instead of nil if the run has failed or diverged.
 	ReportsFailure bool
+	// AwaitsResume says that the nodes will resume a failed run, however long they take to elect a leader.
+	AwaitsResume bool
 	// WillReturn says that a supervisor restarts the worker. With clients.durations, a graceful
 	// shutdown then leaves its clients in the run, which still equals its simulation.
 	WillReturn bool

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/semantics"
 	"weir/protocol"
 	"weir/replica"
 	"weir/transport"
@@ -79,6 +80,9 @@ func (f *folderInfo) findObstacle(cfg *Config) error {
 	}
 	// With other stop conditions, the nodes may be started with --resume at any time.
 	if f.Stopped == "" || slices.ContainsFunc(config.Differences([]byte(f.Config), cfg.Run.UnderRules(*f.Rules).Shared()), isStop) {
+		return nil
+	}
+	if cfg.AwaitsResume && replica.Failed(f.Stopped) != "" && semantics.Has(*f.Rules, semantics.ResumedFailures) {
 		return nil
 	}
 	if err := cfg.checkResult(f.Stopped); err != nil {

@@ -41,6 +41,12 @@ func TestFolderDecidesWithoutALeader(t *testing.T) {
 			if err := CheckFolder(t.Context(), cfg, noNodes); !errors.Is(err, c.want) {
 				t.Errorf("%s: got %v, want %v", name, err, c.want)
 			}
+			if cfg.AwaitsResume = true; name == "failed" { // --resume changes no other verdict
+				c.want = nil
+			}
+			if err := CheckFolder(t.Context(), cfg, noNodes); !errors.Is(err, c.want) {
+				t.Errorf("%s, with --resume: got %v, want %v", name, err, c.want)
+			}
 		}
 	})
 }

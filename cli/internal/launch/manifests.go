@@ -273,7 +273,7 @@ func (m *manifests) addWorker(w config.Worker, cluster string) {
 		"worker", "--id=" + w.ID, "--config=" + podConfig, "--cluster=" + podCluster, "--keys=" + podKeys, "--dir=" + podState,
 		"--data=" + podData, "--drain=50s", "--job",
 	}
-	p := m.newPod("worker", append(args, m.Needs.buildWorkerFlags(nil)...)...)
+	p := m.newPod("worker", append(addResumeFlag(m.Launch, args...), m.Needs.buildWorkerFlags(nil)...)...)
 	p.prepareForTraining()
 	if m.Trainer != "" {
 		p.limitCores()

@@ -143,7 +143,8 @@ func (s *Script) locateRun(ctx context.Context, in inspection, name string) erro
 	isResumed := false
 	s.runDir = "runs/" + transport.Token(name)
 	command := fmt.Sprintf(`r=%s; if grep -qsxF -e %s -e %s state/$i/run/config.yaml; then r=state; echo released; fi; `+
-		`[ ! -f $r/$i/run/summary.json ] || echo finished`, s.runDir, words.ShellQuote("name: "+name), words.ShellQuote(`name: "`+name+`"`))
+		`[ ! -f $r/$i/run/summary.json ] || echo finished; ! grep -qs '"stopped_by": *"error"' $r/$i/run/summary.json || echo failed`,
+		s.runDir, words.ShellQuote("name: "+name), words.ShellQuote(`name: "`+name+`"`))
 	var found strings.Builder
 	err := s.visitMachines(in.selectProcesses(isAnswering), &found, func(machine string, own []Process, out io.Writer) error {
 		return s.runRemotely(ctx, machine, nil, out, "cd "+s.Dir+" 2>/dev/null || exit 0; "+loopOver(own, command))
@@ -162,6 +163,12 @@ func (s *Script) locateRun(ctx context.Context, in inspection, name string) erro
 	if !isResumed && slices.Contains(lines, "finished") {
 		return fmt.Errorf("the run %s has ended, and keeps its results: begin another with --set name=NEW, "+
 			"or continue it with --resume --set stop.versions=N", name)
+	}
+	// Workers get the flag only if they need it: the machines' binary may be of a release that lacks it.
+	for i, p := range in {
+		if p.Role == workerRole && slices.Contains(lines, "failed") {
+			in[i].Flags = append(slices.Clip(p.Flags), "--resume")
+		}
 	}
 	return err
 }

@@ -107,7 +107,7 @@ func (j SlurmJob) RunTask(ctx context.Context, t SlurmTask) error {
 		})
 	}
 	id, devices := j.Plan.Workers[t.Rank].ID, strings.FieldsFunc(os.Getenv("CUDA_VISIBLE_DEVICES"), func(r rune) bool { return r == ',' })
-	args := append([]string{"worker", "--job", "--drain=" + slurmDrainTimeout.String()}, j.Needs.buildWorkerFlags(devices)...)
+	args := append(addResumeFlag(j.Launch, "worker", "--job", "--drain="+slurmDrainTimeout.String()), j.Needs.buildWorkerFlags(devices)...)
 	reachCtx, cancel := context.WithCancel(ctx)
 	processes.Go(func() {
 		if err := AwaitNodes(reachCtx, j.joinPath(clusterFile), slurmReachTimeout); err != nil && reachCtx.Err() == nil {

@@ -31,14 +31,14 @@ const remoteParent = "weir-launches"
 
 // listHostProcesses returns the nodes, and every worker that the run has had.
 func (l *Launch) listHostProcesses() (all []Process) {
-	flags := []string{"--job"}
+	flags := addResumeFlag(l, "--job")
 	if path.IsAbs(l.Data) {
 		flags = append(flags, "--data="+l.Data)
 	} else if l.Data != "" {
 		flags = append(flags, "--data="+path.Join("../..", strings.TrimPrefix(l.Data, "~/")))
 	}
 	for i, id := range l.Plan.Nodes {
-		all = append(all, Process{nodeRole, id, l.Machines[i].Destination, addResumeFlag(l, flags...)})
+		all = append(all, Process{nodeRole, id, l.Machines[i].Destination, slices.Clip(flags)})
 	}
 	for i, m := range slices.Concat(l.Machines, l.AddedMachines) {
 		all = append(all, Process{workerRole, l.Plan.nameWorker(i), m.Destination, slices.Concat(flags, l.Needs.buildWorkerFlags(nil))})

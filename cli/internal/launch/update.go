@@ -33,7 +33,8 @@ func recordUpdate(l *Launch, p Project) (err error) {
 	return cmp.Or(l.saveLaunch(), l.reopenResults())
 }
 
-// addResumeFlag completes the arguments of a node. The flag stays for good, since a restart replays the error.
+// addResumeFlag completes the arguments of a node or worker. The flag stays for good, since a restart
+// replays the error.
 func addResumeFlag(l *Launch, args ...string) []string {
 	if l.IsUpdated {
 		return append(args[:len(args):len(args)], "--resume")

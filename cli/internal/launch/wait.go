@@ -36,7 +36,7 @@ func (p *notePrinter) printNew(notes ...string) {
 func maskLines(text string) string {
 	lines := strings.Split(strings.ReplaceAll(text, "\t", "  "), "\n")
 	for i := range lines {
-		lines[i] = display.ReplaceUnprintable(lines[i])
+		lines[i] = display.ReplaceUnprintable(strings.ReplaceAll(lines[i], "\t", " ")) // logs have tabs
 	}
 	return strings.Join(lines, "\n")
 }
