@@ -145,7 +145,7 @@ const (
 	ExportedThreadLimits Behaviour = Release050
 )
 
-// The behaviours that release 0.6.0 introduces.
+// The behaviours that release 0.6.0 introduced.
 const (
 	// GapWithMemory provides staleness.kind: gap beside an update memory.
 	GapWithMemory Behaviour = Release060
