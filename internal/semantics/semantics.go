@@ -13,9 +13,10 @@ const (
 	Release040 = 5
 	Release050 = 6
 	Release060 = 7
+	Release070 = 8
 
 	// Newest is the semantics version of new runs.
-	Newest = Release060
+	Newest = Release070
 )
 
 // Behaviour is something that runs do from a semantics version on. Its value is that version.
@@ -173,4 +174,12 @@ const (
 	ShortHeartbeats Behaviour = Release060
 	// IdleClientsExpire takes an idle client out of a simulation when its lease expires in an outage.
 	IdleClientsExpire Behaviour = Release060
+)
+
+// The behaviours that release 0.7.0 introduces.
+const (
+	// StepBudget provides stop.steps, whose admit commands and snapshots count optimiser steps.
+	StepBudget Behaviour = Release070
+	// FewSiteMethods provides local.shorten_slow_rounds and aggregate.scale.
+	FewSiteMethods Behaviour = Release070
 )
