@@ -37,6 +37,7 @@ var noMemoryKind = kind.Kind[Memory]{Name: "none", Doc: "no variance reduction: 
 type MeanMemory struct {
 	Fresh float64 `yaml:"fresh" range:"[0,1]" doc:"weight of the correction from newly arrived updates; the stored mean of all clients' last updates has weight 1"`
 	Step  Pace    `yaml:"step" doc:"server step size, or auto: adaptive, proportional to the fraction of active clients in the window"`
+	Scale float64 `yaml:"scale" before:"0" range:"[0,5]" method:"step scale at most" doc:"limit of the adaptive step size, in multiples of FedAvg's step: the step scale starts at this value, and never exceeds it; 0 starts lower, may grow to 5, and has further rules for slow clients and small runs"`
 }
 
 var meanMemoryKind = kind.Kind[Memory]{

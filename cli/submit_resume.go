@@ -125,6 +125,10 @@ func remainingStopConditions(stop config.Stop, saved service.SavedModel) (sets [
 		rest := max(0, stop.Rounds-saved.Rounds)
 		sets, isExhausted = append(sets, fmt.Sprint("stop.rounds=", rest)), isExhausted || rest == 0
 	}
+	if stop.Steps > 0 {
+		rest := max(0, stop.Steps-int(saved.Steps))
+		sets, isExhausted = append(sets, fmt.Sprint("stop.steps=", rest)), isExhausted || rest == 0
+	}
 	if stop.Time > 0 {
 		rest := max(0, time.Duration(stop.Time)-time.Duration(saved.Seconds*float64(time.Second))).Round(time.Millisecond)
 		sets, isExhausted = append(sets, fmt.Sprint("stop.time=", rest)), isExhausted || rest == 0

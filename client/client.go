@@ -58,6 +58,8 @@ type Client[T vec.Float] struct {
 	Awaited   bool    // the ledger is waiting for that round's update
 	Density   float64 // sparsification density of that update; 0 uses the config
 
+	Assignments Assignments
+
 	serverEpoch uint32 // the client's feedback epoch at the server
 
 	Recent []Work[T] // recent deltas for predicted starts; see Remember
@@ -191,6 +193,7 @@ func (c *Client[T]) Learn(n protocol.Note) {
 	switch {
 	case n.Seq > c.Seq:
 		c.Seq, c.Base, c.Awaited, c.Density = n.Seq, n.Base, n.Awaited, n.Density
+		c.Assignments.add(Assignment{n.Seq, n.Steps, n.Budget})
 	case n.Seq == c.Seq:
 		c.Awaited = c.Awaited && n.Awaited // a finished round never becomes awaited again
 	}

@@ -24,11 +24,13 @@ type Rules struct {
 	emaCoefficient     float64
 	sendsFirstInFull   bool
 	statisticsAsValues bool
+	hasBudget          bool
+	stepRule           fleet.StepRule
 }
 
 // NewRules returns the rules of a run with the given seed.
-func NewRules(run ledger.Config, seed uint64) Rules {
-	return Rules{seed, run.Uptake(), run.SendsFirstInFull(), run.Rules.AveragesValues()}
+func NewRules(run ledger.Config, seed uint64, steps fleet.StepRule) Rules {
+	return Rules{seed, run.Uptake(), run.SendsFirstInFull(), run.Rules.AveragesValues(), run.Stop.Steps > 0, steps}
 }
 
 // NewRound returns what a trainer learns of round seq, apart from the amount of work.
@@ -45,6 +47,24 @@ func (c *Client[T]) PredictStart(r Rules, o outer.Optimiser, newest, before *led
 			copy(codec.Statistics(start), codec.Statistics(newest.X))
 		}
 	}
+}
+
+// CompleteRound scales the update of a shortened round. The round fails if the run depends on its
+// steps, and its report has none.
+func CompleteRound[T vec.Float](r Rules, codec *compress.Codec[T], round *problem.Round, report *problem.Report, delta []T) error {
+	if report.Steps == 0 && (r.hasBudget || r.stepRule.ShortensSlowRounds) {
+		key := "stop.steps"
+		if !r.hasBudget {
+			key = "local.shorten_slow_rounds"
+		}
+		what := key + " needs the optimiser steps of each round, but the trainer reports none: return weir.TrainResult(loss, samples, steps)"
+		return &problem.Failure{What: what, Err: errors.New(what)}
+	}
+	// A round that ends early of its own accord, as a script's last does, is not scaled for that.
+	if scale := r.stepRule.ScaleUpdate(max(round.Steps, report.Steps)); scale != 1 {
+		vec.Scale(delta[:len(delta)-len(codec.Statistics(delta))], T(scale))
+	}
+	return nil
 }
 
 // Validate returns compress.ErrNotFinite if a trained round must not be encoded, because its loss or
@@ -119,14 +139,19 @@ func (m *Measures) AddTo(r *protocol.Report) {
 	}
 }
 
-// NewAdmission returns the command that asks the ledger to admit a reported update.
-func NewAdmission(now int64, id compress.ID, r *protocol.Report) ledger.Command {
+// NewAdmission returns the command that asks the ledger to admit a reported update. Only the
+// commands of a run with a step budget have the steps.
+func NewAdmission(now int64, id compress.ID, r *protocol.Report, hasBudget bool) ledger.Command {
 	cosine := selection.Unknown()
 	if r.Cosine != nil {
 		cosine = *r.Cosine
 	}
-	return ledger.Command{
+	c := ledger.Command{
 		Kind: ledger.Admit, Time: now, Client: id.Client, Seq: id.Seq, Base: id.Base, Samples: uint64(r.Samples),
 		Loss: r.TrainLoss(), RMS: r.RMS, Cosine: cosine, Norm: r.Norm, Value: r.Effective(), Size: uint64(r.Size),
 	}
+	if hasBudget {
+		c.Steps = uint64(r.Steps)
+	}
+	return c
 }

@@ -71,7 +71,9 @@ type Local struct {
 	Start        string   `yaml:"start" options:"newest,predicted" doc:"starting model of a pipelined round: the newest version, or a prediction of the next version"`
 	Overlap      int      `yaml:"overlap" before:"0" range:"[0,1000000000]" doc:"overlap of training and communication: the steps of its next round that a client takes while its update travels, and then carries over to the new version; for scripts that call weir.join"`
 
-	Schedule schedule.Config `yaml:"schedule" doc:"learning rate schedule of the clients, by the model version that a round starts from"`
+	Schedule schedule.Config `yaml:"schedule" doc:"learning rate schedule of the clients, by the model version that a round starts from, or by the share of stop.steps that is spent"`
+
+	ShortenSlowRounds bool `yaml:"shorten_slow_rounds" before:"false" doc:"straggler mitigation: a slow client takes fewer than local.steps, so that it trains for at most 1.5 times the median client's time, and its update is scaled by the root of the ratio of the steps"`
 }
 
 // Stop holds the stopping conditions. The first one met ends the run; a zero value disables it.
@@ -81,6 +83,7 @@ type Stop struct {
 	Target   Target   `yaml:"target" doc:"target metric: the run ends when the mean of the last five evaluations reaches it, or for a game a single residual"`
 	Patience int      `yaml:"patience" range:"[0,1000000000]" doc:"early stopping: the run ends after this many evaluations without improvement in the checkpoint.best metric, or else in the first metric; 0 disables it"`
 	Rounds   int      `yaml:"rounds" before:"0" range:"[0,1000000000]" doc:"rounds per client, on average: the run ends after this many times clients.count updates, which is the same amount of training under every policy; 0 is no limit"`
+	Steps    int      `yaml:"steps" before:"0" range:"[0,1000000000]" doc:"step budget: the run ends when the model has this many optimiser steps, of all clients together; 0 is no limit"`
 }
 
 // Target ends a run when the mean of the last five evaluations of a metric reaches a value.

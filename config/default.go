@@ -167,6 +167,8 @@ func (c *Config) deriveDefaults(given settings) settings {
 	})
 	if c.Stop.Time > 0 || c.Stop.Rounds > 0 {
 		d.addImpliedSettings(newRoutineCause("stop.time or stop.rounds ends the run"), "stop.versions=0")
+	} else if c.Stop.Steps > 0 {
+		d.addImpliedSettings(newRoutineCause("stop.steps ends the run"), "stop.versions=0")
 	}
 	return d.implied
 }

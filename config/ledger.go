@@ -24,7 +24,9 @@ func (c Config) Ledger() ledger.Config {
 		Schedule:    c.Outer.Schedule,
 		Stop: ledger.Bounds{
 			Versions: uint64(c.Stop.Versions), Time: int64(c.Stop.Time), Updates: c.MaxUpdates(), AtStart: c.Evaluate.Only,
+			Steps: uint64(c.Stop.Steps),
 		},
+		RoundSteps: c.localSettings().Steps,
 	}
 	l.MaxClients, l.GrowsConcurrency = c.Clients.Maximum, c.Clients.Maximum > 0 && c.Clients.Concurrency == 0
 	l.StatesFedBuff = c.statesFedBuff()
@@ -55,7 +57,7 @@ func (c Config) BoundsSimulation() bool {
 // Fleet returns the clients' simulated machines. Measured machines need the problem's description
 // d, to scale a round's time by its number of samples if the problem can predict that number.
 func (c Config) Fleet(d *problem.Description) *fleet.Fleet {
-	w := fleet.Work{Budget: c.Local.Budget, Steps: c.Local.StepsBySpeed, Overlap: c.Local.Overlap, FullSteps: c.localSettings().Steps}
+	w := fleet.Work{Budget: c.Local.Budget, StepRule: c.Local.StepRule(), Overlap: c.Local.Overlap, FullSteps: c.localSettings().Steps}
 	if p, planned := c.Problem.Config.(problem.Planned); planned && d != nil {
 		w.Samples = func(client int, epochs float64, steps int) int {
 			return p.Plan(c.localSettings(), d.Samples[client], problem.Round{Epochs: epochs, Steps: steps})

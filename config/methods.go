@@ -224,6 +224,9 @@ func (c Config) describeLocalTraining() string {
 			parts = append(parts, text)
 		}
 	}
+	if c.Local.ShortenSlowRounds {
+		parts = append(parts, "fewer for slow clients")
+	}
 	if c.Local.Pipeline > 0 {
 		parts = append(parts, "pipelined")
 	}

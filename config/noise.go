@@ -40,10 +40,10 @@ func (c *validator) checkNoiseTarget() {
 // CheckResumedStop returns an error if the run with the given resolved config cannot resume with the
 // stop conditions of c.
 func (c Config) CheckResumedStop(resolved []byte) error {
-	if !HasClientPrivacy(resolved) {
-		return nil
-	}
 	original, err := StopOf(resolved)
+	if !HasClientPrivacy(resolved) {
+		return c.checkResumedBudget(original)
+	}
 	if err == nil && c.Stop.Versions != original.Versions {
 		err = fmt.Errorf("stop.versions: %d: must stay %d with privacy.kind client, because the noise was planned for that many versions",
 			c.Stop.Versions, original.Versions)

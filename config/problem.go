@@ -15,6 +15,7 @@ import (
 	"weir/problem/program"
 	_ "weir/problem/quadratic" // registers its kind
 	_ "weir/problem/waterfill" // registers its kind
+	"weir/schedule"
 	"weir/selection"
 	"weir/staleness"
 )
@@ -100,6 +101,10 @@ func (c Config) problemRun(on problem.Machine) problem.Run {
 	if c.Local.Schedule.Changes() {
 		r.Schedule = c.Local.Schedule.Factor
 	}
+	r.StepBudget = uint64(c.Stop.Steps)
+	if budget, followsBudget := c.Local.Schedule.Rule.(schedule.Budget); followsBudget {
+		r.BudgetSchedule = budget.FactorAtShare
+	}
 	if semantics.Has(c.Rules(), semantics.UnreadKeyWarnings) {
 		r.ChangedLocalKeys = c.changedLocalKeys()
 		_, r.NeedsESS = c.Staleness.Rule.(staleness.ESS)
@@ -125,6 +130,7 @@ func (c Config) changedLocalKeys() (keys []string) {
 	add("epochs", l.Epochs != defaults.Epochs && l.Epochs > 0)
 	add("steps", l.Steps > 0)
 	add("steps_by_speed", l.StepsBySpeed > 0)
+	add("shorten_slow_rounds", l.ShortenSlowRounds)
 	add("budget", l.Budget > 0)
 	return keys
 }

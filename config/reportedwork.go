@@ -34,6 +34,7 @@ func (c *validator) checkWorkload() {
 	const needsDuration = "must be 0 for a trainer with %s, which needs a round's duration before the trainer has reported its samples"
 	c.require(c.Local.Budget == 0, key, needsDuration, "local.budget")
 	c.require(c.Local.StepsBySpeed == 0, key, needsDuration, "local.steps_by_speed")
+	c.require(!c.Local.ShortenSlowRounds, key, needsDuration, "local.shorten_slow_rounds")
 	c.require(c.Local.Overlap == 0, key, needsDuration, "local.overlap")
 	c.require(c.Local.Pipeline == 0, key, needsDuration, "local.pipeline")
 	c.require(!c.Privacy.Enabled(), key, "must be 0 for a trainer in a private run, whose reports do not count the samples")

@@ -25,5 +25,5 @@ func (c Config) MaxUpdates() uint64 { return uint64(c.Stop.Rounds) * uint64(c.Co
 
 // IsStopCondition reports whether a run's stop reason is the name of a key in the section stop.
 func IsStopCondition(reason string) bool {
-	return slices.Contains([]string{"versions", "rounds", "time", "target", "patience"}, reason)
+	return slices.Contains([]string{"versions", "rounds", "steps", "time", "target", "patience"}, reason)
 }

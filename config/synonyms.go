@@ -26,6 +26,7 @@ var synonyms = map[string]string{
 	"outer.momentum":      "server_momentum",
 	"stop.versions":       "rounds num_rounds max_rounds server_rounds num_server_rounds",
 	"stop.rounds":         "rounds_per_client rounds_per_site",
+	"stop.steps":          "total_steps num_training_steps max_iters",
 	"stop.patience":       "patience early_stopping early_stopping_patience",
 	"clients.count":       "num_clients n_clients num_supernodes",
 	"clients.concurrency": "clients_per_round cohort_size fraction_fit fraction_train",

@@ -187,6 +187,8 @@ func (c *validator) checkLocal() {
 	}
 	c.checkPipeline()
 	c.checkOverlap()
+	c.checkShortRounds()
+	c.checkStepScale()
 }
 
 // checkPipeline checks the requirements of pipelining. Pipelined clients are never idle, so client
@@ -365,8 +367,9 @@ func (c *validator) checkAggregation() {
 func (c *validator) checkStopConditions() {
 	s := c.Stop
 	scripts, _ := c.Problem.Config.(program.Config) // a script may have a length of its own
-	c.require(s.Versions > 0 || s.Rounds > 0 || s.Time > 0 || s.Target.Metric != "" || scripts.Isolate, "stop",
-		"no stopping condition: set stop.versions, stop.rounds, stop.time or stop.target")
+	c.require(s.Versions > 0 || s.Rounds > 0 || s.Steps > 0 || s.Time > 0 || s.Target.Metric != "" || scripts.Isolate, "stop",
+		"no stopping condition: set stop.versions, stop.rounds, stop.steps, stop.time or stop.target")
+	c.checkStepBudget()
 	c.require(!c.Evaluate.Only || c.Privacy.AllowsEvaluation(), "evaluate.only", "must be false: this run's privacy settings allow no evaluation")
 	c.checkTarget()
 	if best := c.Checkpoint.Best; best != "" {

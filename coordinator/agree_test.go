@@ -31,6 +31,8 @@ stop: {versions: 20}
 evaluate: {every: 3}
 `
 
+const budgetedRounds = "local={lr: 0.1, batch: 64, steps: 6, shorten_slow_rounds: true, schedule: {kind: budget}}"
+
 // measured by the machines' own clocks and networks: these columns differ between a simulator and a
 // cluster.
 var ofMachines = []string{"wall", "bytes_down", "started", "finished"}
@@ -85,6 +87,9 @@ func TestSimulatorAndClusterAgree(t *testing.T) {
 		{"clients={count: 4, concurrency: 0, arrivals: [2, 9]}", "aggregate={kind: fedavg}"},
 		{"selection.kind=logged", "aggregate={kind: fedavg, deadline: 1s}"},
 		{"selection.kind=logged", "aggregate={kind: fedfix, window: 700ms}", "staleness={kind: table, factors: [1, 0.7, 0]}"},
+		{budgetedRounds, "stop={steps: 300}", "aggregate={kind: fedfix, window: auto, memory: mean, scale: 2.5}"},
+		{budgetedRounds, "stop={steps: 300}", "aggregate={kind: fedavg}"},
+		{budgetedRounds, "stop={steps: 300}", "aggregate={kind: fedasync}", "clients.concurrency=6", "local.pipeline=1"},
 	} {
 		for _, crash := range []bool{true, false} {
 			if !suite.ShouldRun(t, crash && i%8 == 0) || !crash && !suite.IsFull() { // a crash does all that a quiet run does

@@ -26,6 +26,7 @@ type update struct {
 	rejectionReason ledger.Reason
 	trainerError    string // one-line error message if the trainer failed
 	fromV3Worker    bool   // see ledger.Command.FromV3Worker
+	spendsBudget    bool   // the run has stop.steps
 
 	receivedBytes int       // bytes received so far
 	reservedBytes int       // bytes reserved from the buffer quota
@@ -35,7 +36,7 @@ type update struct {
 // admissionEntry returns the log entry that asks the ledger to admit the update, without the
 // frames.
 func (u *update) admissionEntry(now int64) *replica.Admission {
-	c := client.NewAdmission(now, compress.ID{Client: u.client, Seq: u.seq, Base: u.baseVersion}, &u.report)
+	c := client.NewAdmission(now, compress.ID{Client: u.client, Seq: u.seq, Base: u.baseVersion}, &u.report, u.spendsBudget)
 	c.Fault, c.Why, c.FromV3Worker = u.rejectionReason, u.trainerError, u.fromV3Worker
 	return &replica.Admission{Command: c, Report: u.report}
 }

@@ -176,6 +176,7 @@ func (q *updateQueue[T]) timestampAndPropose(ctx context.Context, u *update) err
 // recordArrival marks an update as proposed, and completes its report.
 func (q *updateQueue[T]) recordArrival(u *update, now int64) {
 	q.proposedRoundByClient[u.client] = u.seq
+	u.spendsBudget = q.cfg.Run.Stop.Steps > 0
 	u.report.Logged = q.assignmentLatencyNanos[u.client]
 	u.report.Waits = q.waits.collectWaits(q.cfg.Run.Rules(), u.client, &u.report)
 	if u.rejectionReason == ledger.None && !q.cfg.hasFixedDurations() {

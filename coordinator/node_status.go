@@ -92,7 +92,7 @@ func (p *statusReporter[T]) runStatus() web.Status {
 	s, now := v.run, v.runTime()
 	s.Run, s.Node, s.Leader = p.cfg.Run.Name, p.cfg.Node, p.quorum.Status().Leader
 	s.Time = float64(now) / 1e9
-	s.Done = max(replica.Done(&p.cfg.Run.Stop, s.Version, now), replica.RoundsDone(&p.cfg.Run, s.Updates.Committed))
+	s.Done = max(replica.Done(&p.cfg.Run.Stop, s.Version, now), replica.WorkDone(&p.cfg.Run, s.Updates.Committed, s.Steps))
 	s.Metrics = map[string]float64{}
 	for _, m := range v.metrics {
 		s.Metrics[m.Name] = m.Value

@@ -51,6 +51,7 @@ func (n *node[T]) publishStatusLocked() {
 	}
 	s.run = web.Status{
 		Version: l.Version(), Stopped: l.Stopped(), Model: n.state.Received(), Window: l.Gathered(), Updates: n.state.Counts(),
+		Steps:   l.SpentSteps(),
 		BytesUp: j.BytesUp, BytesDown: j.BytesDown, TrainLoss: math.NaN(), Staleness: math.NaN(),
 	}
 	if row := j.Newest(); row != nil && row.Version > 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/csv"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -60,6 +61,58 @@ func TestStepsByMeasuredSpeed(t *testing.T) {
 			if last[id] != want {
 				t.Errorf("client %s does %s steps, want %s", id, last[id], want)
 			}
+		}
+	})
+}
+
+// Worker b is eight times slower than the median, until it speeds up. Its short rounds follow that, and
+// survive its restart and the leader's. The run ends at its budget, of which nothing is counted twice.
+func TestShortRoundsAndBudgetOnRealSpeeds(t *testing.T) {
+	cfg := lossyConfig(t, "local={lr: 0.01, steps: 16, shorten_slow_rounds: true}", "aggregate={kind: fedasync}", "stop={steps: 12000}")
+	opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		l, began := newLab(t, cfg, 3), time.Now()
+		l.serve = func(ctx context.Context, c worker.Config) error {
+			c.Emulate = false
+			step := 10 * time.Millisecond
+			if c.Name == "worker-b" && time.Since(began) < 20*time.Second {
+				step *= 8
+			}
+			return worker.Serve(ctx, c, problem.Problem[float64](paced{opened.(problem.Problem[float64]), step}))
+		}
+		l.begin(hosted)
+		for range 2 {
+			time.Sleep(14 * time.Second)
+			leader := l.leader()
+			l.kill("worker-b")
+			l.kill(leader)
+			l.startNode(leader)
+			l.startWorker("worker-b", hosted["worker-b"]...)
+		}
+		l.end()
+		rows, err := csv.NewReader(strings.NewReader(l.file(l.ids[0], "updates.csv"))).ReadAll()
+		if err != nil {
+			t.Fatal(err)
+		}
+		client, did, version := slices.Index(rows[0], "client"), slices.Index(rows[0], "steps"), slices.Index(rows[0], "version")
+		var slow []string
+		total := uint64(0)
+		for _, row := range rows[1:] {
+			if steps, _ := strconv.ParseUint(row[did], 10, 64); row[version] != "0" && row[version] != "" {
+				total += steps
+			}
+			if row[client] == "7" {
+				slow = append(slow, row[did])
+			}
+		}
+		if want := []string{"16", "3", "16"}; !slices.Equal(slices.Compact(slices.Clone(slow)), want) {
+			t.Errorf("client 7 takes %v steps, want %v in turn", slow, want)
+		}
+		if s := l.summary(l.ids[0]); s.StoppedBy != "steps" || s.Steps != total || total < 12000 || total >= 12016 {
+			t.Errorf("stopped by %q at %d steps; the rows have %d", s.StoppedBy, s.Steps, total)
 		}
 	})
 }

@@ -58,6 +58,7 @@ var runOptions = []string{
 	"local.pipeline=1", "staleness.cutoff=2", "staleness.max=1", "aggregate.separation=2", "aggregate.quorum=0.5", "aggregate.deadline=1s",
 	"selection.kind=logged", aggregationProgram, "clients={count: 4, arrivals: [3, 6]}", "clients={count: 4, maximum: 6}",
 	"compress.kind=topk", "compress.down.kind=topk", "compress.down.format=int8", "problem.diverged=true", "problem.broken=2",
+	"stop={versions: 0, steps: 150}", "local={steps: 3, shorten_slow_rounds: true}",
 }
 
 const aggregationProgram = "aggregate={combine: program, command: [mean]}"

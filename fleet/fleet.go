@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"math/rand/v2"
-	"slices"
 
 	"weir/fleet/speed"
 	"weir/kind"
@@ -54,7 +53,7 @@ type Fleet struct {
 // Work describes the amount of local training in the clients' rounds.
 type Work struct {
 	Budget kind.Duration // if positive, the time budget of every round of local training
-	Steps  int           // if positive, the fastest client's local steps per round; slower clients do fewer
+	StepRule
 	// Overlap is how many of a round's FullSteps a client takes before the round's model arrives. A
 	// client with fewer steps overlaps the same share of them, rounded down.
 	Overlap, FullSteps int
@@ -90,7 +89,7 @@ func New(c Config, seed uint64, w Work) *Fleet {
 		for i, seconds := range c.Durations {
 			f.computeTimes[i] = int64(math.Round(seconds * 1e9))
 		}
-		f.assignStepsBySpeed(w.Steps)
+		f.assignStepsBySpeed(w.StepRule)
 		return f
 	}
 	rounds := make([]float64, n)
@@ -108,29 +107,8 @@ func New(c Config, seed uint64, w Work) *Fleet {
 	if w.Budget > 0 {
 		f.applyTimeBudget(int64(w.Budget))
 	}
-	f.assignStepsBySpeed(w.Steps)
+	f.assignStepsBySpeed(w.StepRule)
 	return f
-}
-
-// assignStepsBySpeed gives each client as many local steps as it completes in the fastest client's
-// round time.
-func (f *Fleet) assignStepsBySpeed(steps int) {
-	if steps == 0 {
-		return
-	}
-	fastest := slices.Min(f.computeTimes)
-	f.localSteps = make([]int, len(f.computeTimes))
-	for i, t := range f.computeTimes {
-		f.localSteps[i] = StepsBySpeed(steps, float64(fastest), float64(t))
-		f.computeTimes[i] = max(1, int64(float64(t)*float64(f.localSteps[i])/float64(steps)))
-	}
-}
-
-// StepsBySpeed returns a client's number of local steps, given its own time and the fastest
-// client's time for the same work: docs/local-training.md#steps-by-speed. The fastest client does
-// all steps.
-func StepsBySpeed(steps int, fastest, own float64) int {
-	return min(steps, max(1, int(float64(steps)*fastest/own))) // multiply first, so that a third of 3 steps is exactly 1
 }
 
 // applyTimeBudget gives every client the same training time, and computes the epochs that each

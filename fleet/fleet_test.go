@@ -12,7 +12,7 @@ import (
 // The speeds are those of the four workers of Liu et al. 2024 (arXiv 2401.09135), in seconds for 20
 // steps.
 func TestStepsBySpeed(t *testing.T) {
-	f := New(Config{Count: 5, Durations: []float64{11.6, 15, 30.2, 66.6, 1000}}, 1, Work{Steps: 20})
+	f := New(Config{Count: 5, Durations: []float64{11.6, 15, 30.2, 66.6, 1000}}, 1, Work{StepRule: StepRule{Steps: 20}})
 	if diff := cmp.Diff([]int{20, 15, 7, 3, 1}, f.localSteps); diff != "" {
 		t.Errorf("steps: -want +got\n%s", diff)
 	}

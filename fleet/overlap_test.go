@@ -12,7 +12,7 @@ func TestOverlapped(t *testing.T) {
 	const second = int64(time.Second)
 	f := &Fleet{computeTimes: []int64{12 * second, 36 * second}, overlap: 5, fullSteps: 12}
 	f.link.Latency = kind.Duration(2 * second)
-	f.assignStepsBySpeed(12)
+	f.assignStepsBySpeed(StepRule{Steps: 12})
 	for _, test := range []struct {
 		name      string
 		client    uint32

@@ -4,7 +4,7 @@ package fleet
 // and is therefore unknown until the round has been trained.
 func (f *Fleet) FollowsReports() bool { return f.reportedWorkload > 0 }
 
-// ComputeReported is Compute for a round that has been trained, and has reported its samples.
-func (f *Fleet) ComputeReported(client uint32, seq uint64, samples int) int64 {
-	return f.reportedWorkload.ScaleDuration(f.Compute(client, seq), samples)
+// ComputeReported is ComputeSteps for a round that has been trained, and has reported its samples.
+func (f *Fleet) ComputeReported(client uint32, seq uint64, steps, samples int) int64 {
+	return f.reportedWorkload.ScaleDuration(f.ComputeSteps(client, seq, steps), samples)
 }

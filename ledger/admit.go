@@ -153,6 +153,9 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 	if l.autoWindow != nil {
 		l.autoWindow.scheduleDeadline(l.windowOpenTime, c.Time)
 	}
+	if l.budget != nil {
+		l.budget.recordAdmission(c.Client, c.Steps)
+	}
 	l.refreshWeigher(0)
 	age := staleness.Age{Versions: d.Staleness}
 	if l.modelPath != nil {

@@ -74,6 +74,7 @@ type Command struct {
 	Value   float64 // measure: value of the stop.target metric; admit: effective sample size / samples, 0 if not reported
 	Why     string  // stop, leave: the reason; admit: the error message of a failed round; at most 255 bytes
 	Size    uint64  // admit: size of the client's dataset, with Config.SizedLater
+	Steps   uint64  // admit: optimiser steps of the round, with Bounds.Steps
 
 	// FromV3Worker marks an admit that a worker of release 0.2.0 sent to a run with later rules. Such a
 	// worker encodes its updates with the EMA coefficient of RulesV3.
@@ -95,6 +96,7 @@ var ErrCommand = errors.New("ledger: malformed command")
 const (
 	hasSizeFlag  Kind = 0x80 // Size follows the other fields
 	v3WorkerFlag Kind = 0x40 // FromV3Worker is set
+	hasStepsFlag Kind = 0x20 // Steps comes last
 )
 
 // Append appends the encoded command to dst: the fields in struct order, little-endian, with Why
@@ -106,6 +108,9 @@ func (c *Command) Append(dst []byte) []byte {
 	}
 	if c.FromV3Worker {
 		dst[len(dst)-1] |= byte(v3WorkerFlag)
+	}
+	if c.Steps > 0 {
+		dst[len(dst)-1] |= byte(hasStepsFlag)
 	}
 	dst = le.AppendUint64(dst, uint64(c.Time))
 	dst = le.AppendUint32(dst, c.Client)
@@ -122,6 +127,9 @@ func (c *Command) Append(dst []byte) []byte {
 	if dst = append(dst, why...); c.Size > 0 {
 		dst = le.AppendUint64(dst, c.Size)
 	}
+	if c.Steps > 0 {
+		dst = le.AppendUint64(dst, c.Steps)
+	}
 	return dst
 }
 
@@ -137,6 +145,11 @@ func DecodeCommand(b []byte) (Command, []byte, error) {
 	if c.Kind&hasSizeFlag != 0 {
 		if c.Size = r.Uint64(); c.Size > 0 { // otherwise the kind stays invalid
 			c.Kind &^= hasSizeFlag
+		}
+	}
+	if c.Kind&hasStepsFlag != 0 {
+		if c.Steps = r.Uint64(); c.Steps > 0 {
+			c.Kind &^= hasStepsFlag
 		}
 	}
 	if c.Kind == Admit|v3WorkerFlag {

@@ -30,6 +30,8 @@ const (
 	RulesV5 Rules = semantics.Release040
 	// RulesV6 is the semantics version of release 0.5.0.
 	RulesV6 Rules = semantics.Release050
+	// RulesV7 is the semantics version of release 0.6.0.
+	RulesV7 Rules = semantics.Release060
 	// NewestRules is the semantics version of new runs.
 	NewestRules Rules = semantics.Newest
 )
@@ -57,6 +59,9 @@ type Config struct {
 	// GrowsConcurrency lets all clients train at once, however many register.
 	GrowsConcurrency bool
 
+	// RoundSteps is the configured number of optimiser steps in a round, or 0 if it is not known in advance.
+	RoundSteps int
+
 	// FixedWindows makes every window close at its buffer size, for a program that counts rounds by versions.
 	FixedWindows bool
 	// StatesFedBuff says that the user has named the policy, so fedbuff does not stand for the adaptive one.
@@ -73,6 +78,7 @@ type Bounds struct {
 	Time     int64 // nanoseconds
 	Target   *Target
 	Updates  uint64 // committed updates
+	Steps    uint64 // committed optimiser steps; a run has this limit from its start, or never
 	AtStart  bool   // the run stops before its first round
 }
 
@@ -110,6 +116,9 @@ func (c Config) Validate() error {
 	}
 	if c.hasAutoWindow() && !semantics.Has(c.Rules, semantics.AutoWindow) {
 		errs = append(errs, fmt.Errorf("aggregate.window: auto is not available in a run that began under rules %d", c.Rules))
+	}
+	if c.Stop.Steps > 0 && !semantics.Has(c.Rules, semantics.StepBudget) {
+		errs = append(errs, fmt.Errorf("stop.steps: is not available in a run that began under rules %d", c.Rules))
 	}
 	return errors.Join(append(errs, kind.Check(c.Aggregate), kind.Check(c.Staleness), kind.Check(c.Selection))...)
 }

@@ -3,6 +3,7 @@ package ledger
 import (
 	"fmt"
 
+	"weir/problem"
 	"weir/selection"
 )
 
@@ -75,7 +76,7 @@ type Decision struct {
 	Commit    *Commit          // the new version if the window closed, else nil
 	Cancel    []Assignment     // rounds that are cancelled now, because their updates would be too stale
 	Assign    []Assignment     // the rounds that start now
-	Stopped   string           // why the run stopped: versions, rounds, time, target, diverged, or a stop command's Why
+	Stopped   string           // why the run stopped: versions, rounds, steps, time, target, diverged, or a stop command's Why
 	Regrets   bool             // the update memory must be reset: it holds an oversized earlier update of this client
 	// OversizedClients lists other clients whose earlier update requires such a reset.
 	OversizedClients []uint32
@@ -127,4 +128,5 @@ type Assignment struct {
 	Seq    uint64
 	Base   uint64
 	Choice selection.Choice // why the client was selected; Choice.Density is the fraction of the update to send
+	Budget problem.BudgetPosition
 }

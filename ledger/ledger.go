@@ -34,6 +34,7 @@ type Ledger struct {
 	// if the period is configured, or derived from declared cycle times.
 	nextPeriodEstimateWindow uint64
 	autoWindow               *autoWindow // nil unless aggregate.window is auto; commitPeriod then stays 0
+	budget                   *stepBudget // nil without Bounds.Steps
 	started                  bool
 	stopReason               string
 
@@ -101,7 +102,7 @@ func New(c Config) (*Ledger, error) {
 		period = t.Period()
 	}
 	l.setCommitPeriod(period)
-	l.autoWindow = newAutoWindow(&c)
+	l.autoWindow, l.budget = newAutoWindow(&c), newStepBudget(&c)
 	_, l.updateNorms.Differences = c.Aggregate.Memory.(aggregate.MeanMemory)
 	l.updateNorms.Lenient = semantics.Has(c.Rules, semantics.NormBoundAllowsSize)
 	l.synchronous = aggregate.Rounds(l.policy)

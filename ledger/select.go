@@ -66,6 +66,8 @@ func (l *Ledger) selectionInput(now int64) selection.Situation {
 		s.Progress = float64(now) / float64(bound)
 	} else if bound := l.config.Stop.Updates; bound > 0 {
 		s.Progress = float64(l.verdictCounts.Committed) / float64(bound)
+	} else if bound := l.config.Stop.Steps; bound > 0 {
+		s.Progress = float64(l.SpentSteps()) / float64(bound)
 	}
 	return s
 }
@@ -114,7 +116,11 @@ func (l *Ledger) assignRound(d *Decision, id uint32, why selection.Choice, now i
 		k.connectedSinceWindow = min(k.connectedSinceWindow, l.windowCount)
 	}
 	l.startRound(id, inFlightRound{why, now})
-	d.Assign = append(d.Assign, Assignment{Client: id, Seq: k.seq, Base: l.version, Choice: why})
+	a := Assignment{Client: id, Seq: k.seq, Base: l.version, Choice: why}
+	if l.budget != nil {
+		a.Budget = l.budget.assignRound(id, min(l.countSlots(), len(l.clients)), l.config.RoundSteps)
+	}
+	d.Assign = append(d.Assign, a)
 }
 
 // dropFromIdleListIfNotIdle clears the inIdleList flag of a client that is no longer idle, and

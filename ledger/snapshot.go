@@ -84,6 +84,9 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.autoWindow != nil {
 		l.autoWindow.appendSnapshot(&w)
 	}
+	if l.budget != nil {
+		l.budget.appendSnapshot(&w)
+	}
 	if l.discountsLearningRate() {
 		w.putUints(math.Float64bits(l.undiscountedWeight))
 	}
@@ -177,6 +180,9 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	}
 	if l.autoWindow != nil {
 		l.autoWindow.restoreSnapshot(&r, len(l.clients))
+	}
+	if l.budget != nil {
+		l.budget.restoreSnapshot(&r, l.clients)
 	}
 	l.undiscountedWeight = 0
 	if l.discountsLearningRate() {

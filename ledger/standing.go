@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"weir/aggregate"
+	"weir/problem"
 	"weir/staleness"
 )
 
@@ -18,6 +19,14 @@ func (l *Ledger) Stopped() string { return l.stopReason }
 
 // Counts returns the number of updates so far, by verdict.
 func (l *Ledger) Counts() Counts { return l.verdictCounts }
+
+// SpentSteps returns the optimiser steps of all committed updates, or 0 in a run without Bounds.Steps.
+func (l *Ledger) SpentSteps() uint64 {
+	if l.budget == nil {
+		return 0
+	}
+	return l.budget.spent
+}
 
 // Staleness returns the staleness histogram of the admitted updates.
 func (l *Ledger) Staleness() *staleness.Histogram { return &l.stalenessHistogram }
@@ -42,6 +51,8 @@ type Standing struct {
 	Committed uint64  // number of the client's updates that are in the model
 	Declared  int64   // cycle time declared at registration, in nanoseconds; 0 if none
 	Cycle     int64   // the declared cycle time, or else the last measured cycle time; 0 if unknown
+
+	Budget problem.BudgetPosition // of round Seq
 }
 
 // Standing returns a client's state, or the zero value if the client never registered.
@@ -54,7 +65,7 @@ func (l *Ledger) Standing(id uint32) Standing {
 		Seq: k.seq, Awaited: k.phase == training || k.phase == straggling,
 		Waiting: k.phase == awaitingCommit || k.phase == absentWithUpdate, Present: k.isPresent(),
 		Admitted: k.lastDecodedSeq, Committed: k.committedUpdates,
-		Declared: k.declaredCycleTime, Cycle: cmp.Or(k.declaredCycleTime, k.measuredCycleTime),
+		Declared: k.declaredCycleTime, Cycle: cmp.Or(k.declaredCycleTime, k.measuredCycleTime), Budget: l.budget.findPosition(id),
 	}
 	if s.Awaited {
 		s.Assigned, s.Density = l.inFlightRounds[k.inFlightRoundIndex].assignTime, l.inFlightRounds[k.inFlightRoundIndex].Density

@@ -191,6 +191,12 @@ func (l *Ledger) commitWindow(d *Decision, now int64) {
 	if bound := l.config.Stop.Updates; bound > 0 && l.verdictCounts.Committed >= bound {
 		l.stop(d, "rounds")
 	}
+	if l.budget != nil {
+		l.budget.recordCommit(l.lastCommit.Updates)
+		if l.budget.spent >= l.config.Stop.Steps {
+			l.stop(d, StoppedBySteps)
+		}
+	}
 }
 
 // buildCommit returns the Commit for the open window, numbered with the current l.version.

@@ -29,7 +29,7 @@ var Kinds = kind.NewTable[Config]("problem")
 // StepKeys lists the config keys used by the problem kinds whose clients take gradient steps.
 var StepKeys = []string{
 	"local.optimizer", "local.lr", "local.batch", "local.epochs", "local.steps", "local.steps_by_speed", "local.budget",
-	"local.schedule",
+	"local.schedule", "local.shorten_slow_rounds", "stop.steps",
 }
 
 // ByBlock is a Config that may use block-coordinate updates: each client owns a block of the
@@ -63,6 +63,11 @@ type Run struct {
 	Best       string // name of the metric that selects the best checkpoint, or empty
 	Schedule   Schedule
 	Rules      Rules
+	// StepBudget is stop.steps, or 0.
+	StepBudget uint64
+	// BudgetSchedule returns the multiplier of Local.LR for a share of StepBudget. It is nil unless
+	// local.schedule follows the budget. LearningRate combines it with Schedule.
+	BudgetSchedule func(share float64) float64
 	// Start is the path of the warm-start file, problem.start. A problem reads frozen tensors or
 	// its preprocessing from that file. Start is empty in runs with older Rules, and a worker in a
 	// cluster may lack the file: see Description.StartDigest.

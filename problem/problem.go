@@ -69,6 +69,8 @@ type Round struct {
 	Epochs  float64 // local epochs, if the round has a time budget; 0 means as configured
 	Steps   int     // optimiser steps, if they depend on the client's speed; 0 means as configured
 	State   []byte  // client state returned by the previous round; nil in the first round
+
+	Budget BudgetPosition
 }
 
 // Report holds the result of a round of local training.

@@ -87,7 +87,8 @@ func (c *ClientLists) RestoreSync(h *Hello, s *Sync) (ok bool) {
 	return ok && isKnown
 }
 
-// isSameState compares two plain notes of a client. It ignores Base, which changes with every version.
+// isSameState compares two plain notes of a client. It ignores Base, Budget and Steps, which change with
+// versions, and matter only when Seq changes.
 func isSameState(a, b Note) bool {
 	return a.Seq == b.Seq && a.Awaited == b.Awaited && a.Density == b.Density && a.AckSeq == b.AckSeq && a.Received == b.Received &&
 		a.Epoch == b.Epoch && slices.Equal(a.Outcomes, b.Outcomes)

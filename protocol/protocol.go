@@ -245,6 +245,10 @@ type Note struct {
 	Awaited bool   `json:",omitzero"`
 	// Density is the fraction of its update that the client must send; 0 follows the config.
 	Density float64 `json:",omitzero"`
+	// Budget places round Seq in stop.steps.
+	Budget problem.BudgetPosition `json:",omitzero"`
+	// Steps is the number of steps that the client's measured speed allows in a round; 0 if that is unknown.
+	Steps int `json:",omitzero"`
 	// Outcomes holds the outcomes of the client's last two decoded updates and of its last refused
 	// update. The client already knows all older outcomes.
 	Outcomes []Outcome `json:",omitempty"`

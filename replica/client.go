@@ -62,7 +62,7 @@ func (s *State[T]) Note(client uint32) protocol.Note {
 	state := s.Ledger.Standing(client)
 	n := protocol.Note{
 		Client: client, Seq: state.Seq, Base: s.Ledger.Version(), Awaited: state.Awaited, Density: state.Density,
-		Epoch: s.Model.Cursor(client).Epoch,
+		Epoch: s.Model.Cursor(client).Epoch, Budget: state.Budget, Steps: s.Journal.Speeds.CountSteps(client),
 	}
 	if int(client) < len(s.Clients) {
 		k := &s.Clients[client]

@@ -33,6 +33,27 @@ func (r *Run[T]) worseThanInitialWarning(s *record.Summary) string {
 		advice.After("; ", advice.NameStepSizes(r.config)))
 }
 
+// minGainFraction is the fraction of a metric's initial value that counts as an improvement. Rounding
+// and a single test sample change a metric by less.
+const minGainFraction = 0.002
+
+// noGainWarning returns a warning if the main metric has never been clearly better than at version 0.
+func (r *Run[T]) noGainWarning(s *record.Summary) string {
+	name := append(s.Headlines(), "")[0]
+	series := r.Journal.Metrics[name]
+	if series == nil || !series.HasInitial || series.Neutral || problem.Proves(name) || series.Initial == 0 ||
+		s.Metrics[name].Evaluations < minEvaluationsForAccuracyCheck ||
+		!(math.Abs(series.Best-series.Initial) <= minGainFraction*math.Abs(series.Initial)) {
+		return ""
+	}
+	gain := "never improved"
+	if series.BestAt > 0 {
+		gain = fmt.Sprintf("never improved by more than %.2g", math.Abs(series.Best-series.Initial))
+	}
+	return fmt.Sprintf("%s %s on the initial model's %.3g: check the data%s", name, gain, series.Initial,
+		advice.After(", or ", advice.NameStepSizes(r.config)))
+}
+
 // Among more than maxCrossSiloClients clients, a short run nearly always misses a few slow ones. They
 // are worth a warning from minMissingShare of the data on.
 const (

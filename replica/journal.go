@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"weir/config"
+	"weir/fleet"
 	"weir/internal/classify"
 	"weir/internal/semantics"
 	"weir/ledger"
@@ -80,6 +81,10 @@ type Journal struct {
 	Work             []LocalWork // by client; trailing zeros omitted
 	Dropouts         uint64      // number of simulated rounds that were lost to a dropout
 
+	StepRule fleet.StepRule
+	Speeds   Speeds
+
+	Watch       Watch
 	WindowCheck WindowCheck
 	LagMeter    LagMeter
 
@@ -131,6 +136,9 @@ type Open struct {
 func NewJournal(rows Rows, c config.Config) *Journal {
 	j := &Journal{Metrics: map[string]*record.Series{}, Private: c.Privacy.Enabled(), Balance: newBalance(c), rows: rows}
 	j.HasOverlap, j.RecordsDiscounts = c.Local.TrainsDuringTransfers(), semantics.Has(c.Rules(), semantics.RecordedDiscounts)
+	if j.StepRule = c.Local.StepRule(); j.StepRule.ShortensSlowRounds && c.Clients.Machines != nil {
+		j.Speeds.Rule = j.StepRule
+	}
 	_, j.HidesSizes = c.Privacy.Client()
 	j.Steps.Warned = c.Combines() // an aggregation program chooses its own step, and has no outer.lr to lower
 	if j.Compressed = !c.Compress.Lossless() && !j.Private; j.Compressed {
@@ -182,7 +190,11 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 	if d.Verdict == ledger.Admitted && j.RecordsDiscounts {
 		discount = d.Discount
 		j.Discounts.Window = append(j.Discounts.Window, discount)
-		j.Work = addLocalWork(j.Work, c.Client, report.Steps, c.Samples)
+		j.Work = addLocalWork(j.Work, c.Client, report.Steps, c.Samples, j.StepRule.ScaleUpdate(report.Steps))
+	}
+	waits := limitWaits(report.Waits, at)
+	if d.Verdict.Decoded() {
+		j.Speeds.recordRound(c.Client, report.Steps, at.Finished-at.Started-waits.Process-waits.Evaluation)
 	}
 	if d.Reason == ledger.TooLarge {
 		j.TooLarge = incrementCount(j.TooLarge, c.Client)
@@ -197,7 +209,6 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 	if j.rows == nil {
 		return nil
 	}
-	waits := limitWaits(report.Waits, at)
 	row := record.UpdateRow{
 		Client: int(c.Client), Worker: worker, Discount: discount, Seq: c.Seq, Base: c.Base,
 		Assigned: toSeconds(at.Assigned), Started: toSeconds(at.Started), Finished: toSeconds(at.Finished), Arrived: toSeconds(at.Arrived),

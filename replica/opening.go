@@ -139,6 +139,9 @@ func (s *State[T]) initRun(p *problem.Description, x []T) error {
 	if noise := run.Model.Noise(); noise != nil {
 		noise.Inherit(s.Model.Noise())
 	}
+	if len(s.config.Clients.Durations) == 0 { // a cluster's speeds are real
+		run.Journal.Speeds.Rule = run.Journal.StepRule
+	}
 	s.Run = run
 	return nil
 }

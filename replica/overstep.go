@@ -18,7 +18,7 @@ func (r *Run[T]) overstepWarning(s *record.Summary) string {
 	_, isTrainer := r.config.Problem.Config.(program.Config)
 	scale, name := r.Ledger.SparseStepScale(), append(s.Headlines(), "")[0]
 	stall := describeStall(r.Journal.Metrics[name])
-	if !isTrainer || scale == 0 || stall == "" {
+	if !isTrainer || scale == 0 || stall == "" || r.noGainWarning(s) != "" {
 		return ""
 	}
 	fedAvgStep := float64(s.Updates.Committed) / float64(s.Versions) / float64(r.config.InFlight())

@@ -25,8 +25,9 @@ type Run[T vec.Float] struct {
 	Combining Combining // inputs of the external aggregation program, if the run has one
 	Selecting Selecting // inputs of the external selection program, if the run has one
 
-	config  config.Config
-	machine *ledger.Machine[T]
+	config         config.Config
+	machine        *ledger.Machine[T]
+	urgentWarnings []string // each kind is given once, so nobody has to take them
 }
 
 // NewRun returns a run before its first command, with the initial model start. ledgerConfig is
@@ -93,10 +94,12 @@ func (r *Run[T]) Evaluates(c *ledger.Commit) bool {
 // wall-clock time since the run began, in seconds.
 func (r *Run[T]) Version(c *ledger.Commit, wall float64) (record.VersionRow, error) {
 	j := r.Journal
+	j.Speeds.updateReference(r.Ledger)
 	if c == nil {
 		j.LagMeter = startLagMeter(r.Model, &r.config)
-	} else if warning := j.WindowCheck.addCommit(c, r.Model.Motion().Rate, r.Ledger, &r.config); warning != "" {
-		j.Warnings = append(j.Warnings, warning)
+	} else {
+		r.warnNow(j.WindowCheck.addCommit(c, r.Model.Motion().Rate, r.Ledger, &r.config))
+		r.checkRareReporter(r.Done(c.Time))
 	}
 	return j.recordVersion(c, r.Model.Motion(), wall, r.Evaluates(c))
 }
@@ -116,6 +119,7 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 	if r.Journal.Diverged() != "" {
 		return ledger.Command{Kind: ledger.Stop, Time: now, Why: "diverged"}, nil
 	}
+	r.checkFall(version)
 	if r.Journal.Coverage.Missing > 0 { // a partial evaluation is no reason to stop
 		return ledger.Command{}, nil
 	}
@@ -189,15 +193,19 @@ func (r *Run[T]) Best() (record.Kept, bool) {
 
 // Done returns the run's progress as a fraction from 0 to 1.
 func (r *Run[T]) Done(now int64) float64 {
-	return max(Done(&r.config.Stop, r.Ledger.Version(), now), RoundsDone(&r.config, r.Ledger.Counts().Committed))
+	return max(Done(&r.config.Stop, r.Ledger.Version(), now), WorkDone(&r.config, r.Ledger.Counts().Committed, r.Ledger.SpentSteps()))
 }
 
-// RoundsDone returns a run's progress towards stop.rounds after the given number of committed updates.
-func RoundsDone(c *config.Config, committed uint64) float64 {
-	if c.Stop.Rounds == 0 {
-		return 0
+// WorkDone returns a run's progress towards stop.rounds or stop.steps, given its committed updates and their steps.
+func WorkDone(c *config.Config, updates, steps uint64) float64 {
+	fraction := 0.0
+	if c.Stop.Rounds > 0 {
+		fraction = float64(updates) / float64(c.MaxUpdates())
 	}
-	return min(1, float64(committed)/float64(c.MaxUpdates()))
+	if c.Stop.Steps > 0 {
+		fraction = max(fraction, float64(steps)/float64(c.Stop.Steps))
+	}
+	return min(1, fraction)
 }
 
 // Done returns a run's progress towards its nearest stop condition, as a fraction from 0 to 1. It

@@ -380,11 +380,15 @@ func (s *State[T]) applyEvaluation(e *Effect, m Evaluation, onEffect func(*Effec
 	if err := s.advanceTime(m.Time, onEffect); err != nil {
 		return err
 	}
+	warnings := len(s.Journal.Warnings)
 	c, err := s.Evaluated(m.Version, m.Metrics, s.Time)
-	if err != nil || c.Kind == 0 {
-		return err
+	if err == nil && c.Kind != 0 {
+		err = s.decideAndRecord(e, c, nil, nil)
 	}
-	return s.decideAndRecord(e, c, nil, nil)
+	if len(s.Journal.Warnings) > warnings {
+		e.Warning = s.Journal.Warnings[warnings]
+	}
+	return err
 }
 
 const failurePrefix = "error: "

@@ -36,7 +36,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		Name: r.config.Name, Kind: e.Kind, Seed: r.config.Seed, Clients: clients, Parameters: len(x),
 		Versions: l.Version(), WallSeconds: e.Wall, VirtualSeconds: toSeconds(e.Now), WindowSeconds: toSeconds(l.Period()),
 		StoppedBy: e.StoppedBy, ModelDigest: r.Model.Digest(), Metrics: j.Summaries(), ByClient: j.ByClient, TimeToTarget: j.Target,
-		Updates: r.Counts(), Samples: j.Samples, Warnings: slices.Clone(j.Warnings),
+		Updates: r.Counts(), Samples: j.Samples, Steps: l.SpentSteps(), Warnings: slices.Clone(j.Warnings),
 		Bytes: record.ByteCounts{
 			Up: j.BytesUp, Down: j.BytesDown, UpUncompressed: j.Sent * dense, DownUncompressed: j.Downloads * dense,
 		},
@@ -131,7 +131,7 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 		all = append(all, cmp.Or(
 			r.unfinishedWarmUpWarning(),
 			zeroUpdatesWarning(j.Zero, s.Updates.Committed, r.Problem), r.overstepWarning(s),
-			noProgressWarning(s, r.config), lossIncreaseWarning(s, r.config), r.worseThanInitialWarning(s),
+			noProgressWarning(s, r.config), lossIncreaseWarning(s, r.config), r.worseThanInitialWarning(s), r.noGainWarning(s),
 		), r.solePredictionWarning(s))
 	}
 	all = append(all, r.unknownMetricWarning(), r.unusedRoundsWarning(committed), largeDownloadsWarning(s.Bytes, r.config),
@@ -234,9 +234,8 @@ func (r *Run[T]) aggregationBias() record.Bias {
 	}
 	b := record.Bias{Gini: aggregate.Gini(committed)}
 	b.IsOfOfferedWeights = r.config.Combines() && semantics.Has(l.Rules(), semantics.MarkedOfferedWeights)
-	_, isBlock := r.config.Aggregate.Weights.(aggregate.Block)
 	knowsSizes := (r.Problem == nil || !r.Problem.Unweighted) && !r.Journal.HidesSizes
-	if weighed := weighSharesByWork(achieved, target, fillInSamples(r.Journal.Work, l.Rules())); weighed != nil && knowsSizes && !isBlock {
+	if weighed := weighSharesByWork(achieved, target, fillInSamples(r.Journal.Work, l.Rules())); weighed != nil && knowsSizes && !r.ownsBlocks() {
 		b.OfWeights, achieved = new(aggregate.TotalVariation(achieved, target)), weighed
 	}
 	if len(committed) == clients { // otherwise not all clients have registered

@@ -9,13 +9,21 @@ import (
 )
 
 // LocalWork holds the totals of a client's admitted rounds.
-type LocalWork struct{ Rounds, Steps, Samples uint64 }
+type LocalWork struct {
+	Rounds, Steps, Samples uint64
+	// AddedSteps is what the scaling of shortened rounds has added to the effect of Steps.
+	AddedSteps float64
+}
+
+// findScale returns the mean factor by which the client's updates were scaled.
+func (w LocalWork) findScale() float64 { return 1 + w.AddedSteps/float64(max(1, w.Steps)) }
 
 // addLocalWork adds a round to its client's totals, growing the slice if necessary.
-func addLocalWork(all []LocalWork, client uint32, steps int, samples uint64) []LocalWork {
+func addLocalWork(all []LocalWork, client uint32, steps int, samples uint64, scale float64) []LocalWork {
 	all = append(all, make([]LocalWork, max(0, int(client)+1-len(all)))...)
 	w := &all[client]
 	w.Rounds, w.Steps, w.Samples = w.Rounds+1, w.Steps+uint64(max(0, steps)), w.Samples+samples
+	w.AddedSteps += float64(float64(steps) * (scale - 1))
 	return all
 }
 
@@ -55,7 +63,7 @@ func weighSharesByWork(shares, dataShares []float64, work []LocalWork) []float64
 			if share > 0 && (i >= len(work) || work[i].Rounds == 0 || dataShares[i] == 0) {
 				return nil
 			} else if share > 0 {
-				weighed[i] = share * measure(work[i], dataShares[i]) / float64(work[i].Rounds)
+				weighed[i] = share * measure(work[i], dataShares[i]) * work[i].findScale() / float64(work[i].Rounds)
 				total += weighed[i]
 			}
 		}

@@ -1,7 +1,7 @@
 // Package schedule implements learning rate schedules, as functions of the model version.
 //
 // A schedule has its own length, independent of the run's stop condition, so extending a finished
-// run does not change its earlier learning rates. The equations are in
+// run does not change its earlier learning rates. Only Budget follows stop.steps. The equations are in
 // docs/local-training.md#schedules.
 package schedule
 
@@ -24,6 +24,10 @@ var Rules = kind.NewTable("schedule",
 	kind.Kind[Rule]{Name: "constant", Doc: "constant learning rate", Default: Constant{}},
 	kind.Kind[Rule]{Name: "step", Doc: "step decay: multiplies the learning rate by a factor at regular intervals", Default: Step{By: 0.99, Every: 1}},
 	kind.Kind[Rule]{Name: "cosine", Doc: "cosine annealing (Loshchilov and Hutter 2017)", Default: Cosine{End: 0.01}},
+	kind.Kind[Rule]{
+		Name: "budget", Doc: "warm-up and decay over the run's step budget, stop.steps; only for local.schedule",
+		Default: Budget{WarmupRatio: 0.05, Decay: "cosine"},
+	},
 )
 
 // Config selects a schedule. The zero value is a constant learning rate.

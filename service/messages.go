@@ -49,6 +49,7 @@ type SavedModel struct {
 	Seconds float64 `json:"seconds"`         // the run's own time at that version
 	Sim     bool    `json:"sim,omitzero"`    // the run is a simulation
 	Rounds  int     `json:"rounds,omitzero"` // completed rounds per client, as stop.rounds counts them
+	Steps   uint64  `json:"steps,omitzero"`  // the spent part of stop.steps
 }
 
 // View is the part of the service state that one member may see: its desired state.

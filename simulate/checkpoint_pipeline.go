@@ -13,7 +13,8 @@ import (
 // savedPipeline is the stored state of a pipelined client. Unfinished rounds are recomputed.
 type savedPipeline[T vec.Float] struct {
 	Begun, Settled, Awaited uint64
-	Assigned, AssignedBase  uint64           // the newest assignment, which paced clients wait for
+	Assigned, AssignedBase  uint64 // the newest assignment, which paced clients wait for
+	Assignments             client.Assignments
 	Busy                    []savedFlight[T] // at most one element
 	Out                     []savedFlight[T]
 	Unseen                  []savedProgress[T]
@@ -47,7 +48,7 @@ func (r *pipelinedRounds[T]) save(c *checkpoint[T]) {
 	}
 	for i, p := range r.pipelines {
 		s := savedPipeline[T]{
-			Begun: p.Newest(), Settled: p.Over, Assigned: p.Seq, AssignedBase: p.Base,
+			Begun: p.Newest(), Settled: p.Over, Assigned: p.Seq, AssignedBase: p.Base, Assignments: p.Assignments,
 			Held: keep(p.currentVersion), Before: keep(p.previousVersion), Fetching: keep(p.downloadingVersion),
 			Downloaded: p.downloadedBytes, Free: p.idleSince, Network: p.blockedUntil, Link: p.uplinkFreeTime,
 		}
@@ -119,6 +120,7 @@ func (r *pipelinedRounds[T]) restore(c *checkpoint[T], from baseVersions[T]) err
 // already in the open aggregation window.
 func (p *pipeline[T]) restoreClient(s savedPipeline[T]) {
 	p.Over, p.Seq, p.Awaited = s.Settled, cmp.Or(s.Awaited, s.Settled), s.Awaited > 0
+	p.Assignments = s.Assignments
 	if p.Paced {
 		p.Seq, p.Base = s.Assigned, s.AssignedBase
 	}

@@ -58,6 +58,7 @@ func (f *flight[T]) before(o *flight[T]) bool {
 // workspace holds the training and encoding buffers of one pool goroutine.
 type workspace[T vec.Float] struct {
 	operator  problem.Operator[T]
+	codec     *compress.Codec[T]
 	encoder   *compress.Encoder[T]
 	rules     client.Rules
 	validates bool // semantics.ValidatedSimulations
@@ -73,6 +74,9 @@ func (b *workspace[T]) train(ctx context.Context, f *flight[T]) (delta []T) {
 		delta = f.rawUpdate
 	}
 	f.report, f.err = b.operator.Work(ctx, f.Round, from, delta)
+	if f.err == nil {
+		f.err = client.CompleteRound(b.rules, b.codec, &f.Round, &f.report, delta)
+	}
 	return delta
 }
 

@@ -164,9 +164,11 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	if cfg.Privacy.Enabled() {
 		p = privateProblem[T]{p}
 	}
-	roundRules := client.NewRules(rules, cfg.Seed)
+	roundRules := client.NewRules(rules, cfg.Seed, cfg.Local.StepRule())
 	newWorkspace := func() *workspace[T] {
-		return &workspace[T]{p.Operator(), r.codec.NewEncoder(), roundRules, semantics.Has(rules.Rules, semantics.ValidatedSimulations)}
+		return &workspace[T]{
+			p.Operator(), r.codec, r.codec.NewEncoder(), roundRules, semantics.Has(rules.Rules, semantics.ValidatedSimulations),
+		}
 	}
 	r.pool = newPool(ctx, newWorkspace, r.codec.Dim(), cmp.Or(d.Rounds, runtime.GOMAXPROCS(0)), r.mayDiscardTrainedRounds())
 	parts := roundParts[T]{
@@ -317,7 +319,7 @@ func (r *run[T]) applyAndExecute(c ledger.Command) error {
 func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 	report := protocol.Report{Report: f.report, Downloaded: f.downloadedBytes}
 	f.measures.AddTo(&report)
-	c := client.NewAdmission(r.timeline.now, compress.ID{Client: f.client, Seq: f.seq, Base: f.Base.Number}, &report)
+	c := client.NewAdmission(r.timeline.now, compress.ID{Client: f.client, Seq: f.seq, Base: f.Base.Number}, &report, r.config.Stop.Steps > 0)
 	if f.failureReason != "" && aggregate.WaitsForAll(r.config.Aggregate.Policy) {
 		return nil, fmt.Errorf("client %d, round %d: %w", f.client, f.seq, cmp.Or(f.err, errors.New(f.failureReason)))
 	}

@@ -126,7 +126,7 @@ func (r *pipelinedRounds[T]) startsFromPrediction() bool { return r.config.Local
 // round's base, and schedules delivery of an update that has already arrived.
 func (r *pipelinedRounds[T]) assignRound(a ledger.Assignment) {
 	p := r.pipelines[a.Client]
-	p.Learn(protocol.Note{Seq: a.Seq, Base: a.Base, Awaited: true})
+	p.Learn(protocol.Note{Seq: a.Seq, Base: a.Base, Awaited: true, Budget: a.Budget})
 	kind := uint8(eventRoundAwaited)
 	if p.Paced { // as on a cluster, an update that has waited ranks with those that arrive now
 		kind = eventUpdateArrived
@@ -191,10 +191,11 @@ func (r *pipelinedRounds[T]) startPipelinedRound(id uint32) {
 		return
 	}
 	r.replica.Journal.Spent(0, r.networkWaitTime(p))
+	plan := r.newPlan(id, seq, p.currentVersion, p.FindAssignment(seq).Budget)
 	f := &flight[T]{
-		Plan:   r.newPlan(id, seq, p.currentVersion),
+		Plan:   plan,
 		client: id, seq: seq, rawUpdate: make([]T, r.replica.Problem.Dim),
-		assignTime: p.idleSince, startTime: r.timeline.now, finishTime: r.timeline.now + r.fleet.Compute(id, seq),
+		assignTime: p.idleSince, startTime: r.timeline.now, finishTime: r.timeline.now + r.fleet.ComputeSteps(id, seq, plan.Round.Steps),
 		dropoutTime: aggregate.Never, downloadedBytes: p.downloadedBytes,
 	}
 	if r.startsFromPrediction() {

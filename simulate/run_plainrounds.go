@@ -39,7 +39,7 @@ func (r *plainRounds[T]) assignRound(a ledger.Assignment) {
 	}
 	model := r.replica.Model
 	*f = flight[T]{
-		Plan:   r.newPlan(a.Client, a.Seq, model.Newest()),
+		Plan:   r.newPlan(a.Client, a.Seq, model.Newest(), a.Budget),
 		client: a.Client, seq: a.Seq, update: f.update, assignTime: r.timeline.now,
 		feedbackMemory: r.clients.feedbackMemories.Take(a.Client),
 	}
@@ -177,7 +177,7 @@ func (r *plainRounds[T]) startTraining(f *flight[T], baseArrivalTime int64) {
 	if end, trained := r.counters.TrainingEnds[f.client]; trained { // the round counts as if it had no pause for the model
 		f.startTime -= r.fleet.Overlapped(f.client, f.seq, f.startTime-end)
 	}
-	f.finishTime = f.startTime + r.fleet.Compute(f.client, f.seq)
+	f.finishTime = f.startTime + r.fleet.ComputeSteps(f.client, f.seq, f.Round.Steps)
 	if r.fleet.FollowsReports() {
 		r.trainAhead(f)
 		return
@@ -202,7 +202,7 @@ func (r *plainRounds[T]) scheduleReportedEnd(f *flight[T]) error {
 	if _, isVoid := client.IsVoid(f.err); !isVoid && errors.Is(f.err, context.Canceled) {
 		return context.Canceled
 	}
-	f.finishTime = f.startTime + r.fleet.ComputeReported(f.client, f.seq, f.report.Samples)
+	f.finishTime = f.startTime + r.fleet.ComputeReported(f.client, f.seq, f.Round.Steps, f.report.Samples)
 	f.dropoutTime = max(r.timeline.now, min(f.dropoutTime, r.dropoutTime(f)))
 	if f.dropoutTime < f.finishTime && f.rollbackMemory != nil { // the client never encodes this update
 		f.feedbackMemory, f.rollbackMemory = f.rollbackMemory, nil

@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,9 +70,9 @@ type roundParts[T vec.Float] struct {
 }
 
 // newPlan returns a client's next round, which holds its base.
-func (r *roundParts[T]) newPlan(id uint32, seq uint64, base *ledger.Version[T]) client.Plan[T] {
+func (r *roundParts[T]) newPlan(id uint32, seq uint64, base *ledger.Version[T], budget problem.BudgetPosition) client.Plan[T] {
 	round := r.roundRules.NewRound(id, seq, base.Number, r.clients.stateOf(id))
-	round.Epochs, round.Steps = r.fleet.Epochs(id), r.fleet.Steps(id)
+	round.Epochs, round.Steps, round.Budget = r.fleet.Epochs(id), cmp.Or(r.replica.Journal.Speeds.CountSteps(id), r.fleet.Steps(id)), budget
 	return client.Plan[T]{Round: round, Base: r.replica.Model.Hold(base)}
 }
 

@@ -29,12 +29,13 @@ func newTestRoundParts(t *testing.T, sets ...string) (roundParts[float32], *admi
 	cfg, m, p := newTestReplica(t, append(sets, "clients.durations=[3,5]")...)
 	l := &admittingLedger{clock: new(timeline)}
 	parts := roundParts[float32]{
-		config: cfg, fleet: m.Fleet, codec: m.Model.Codec(), roundRules: client.NewRules(cfg.Ledger(), cfg.Seed), replica: m,
+		config: cfg, fleet: m.Fleet, codec: m.Model.Codec(), roundRules: client.NewRules(cfg.Ledger(), cfg.Seed, cfg.Local.StepRule()),
+		replica:  m,
 		timeline: l.clock, counters: &tally{Published: []uint64{0}}, clients: newClientStore(cfg, Options{}, m), ledger: l,
 	}
 	parts.links = newLinks(cfg, m, l.clock, parts.counters)
 	parts.pool = newPool(t.Context(), func() *workspace[float32] {
-		return &workspace[float32]{p.Operator(), parts.codec.NewEncoder(), parts.roundRules, true}
+		return &workspace[float32]{p.Operator(), parts.codec, parts.codec.NewEncoder(), parts.roundRules, true}
 	}, parts.codec.Dim(), 1, true)
 	t.Cleanup(parts.clients.close)
 	return parts, l

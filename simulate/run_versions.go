@@ -44,16 +44,17 @@ func (r *run[T]) recordVersion(c *ledger.Commit) (next ledger.Command, err error
 			return next, err
 		}
 	}
-	earlierWarning := r.replica.Journal.WindowCheck.Warning
 	row, err := r.replica.Version(c, r.elapsedSeconds())
-	if warning := r.replica.Journal.WindowCheck.Warning; warning != earlierWarning && r.opt.Warn != nil {
-		r.opt.Warn(errors.New("warning: " + warning)) // now, since the rest of the run may be wasted
-	}
 	if err == nil && r.opt.Keep != nil && r.replica.KeepsVersion(number) {
 		err = r.opt.Keep(r.clients.modelWithClientStates(), record.Kept{Version: number})
 	}
 	if err == nil && evaluates {
 		next, err = r.recordEvaluation(number, metrics)
+	}
+	for _, warning := range r.replica.TakeUrgentWarnings() {
+		if r.opt.Warn != nil {
+			r.opt.Warn(errors.New("warning: " + warning))
+		}
 	}
 	if err == nil && r.opt.Progress != nil {
 		row.Metrics = r.replica.Journal.Latest

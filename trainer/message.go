@@ -118,6 +118,9 @@ type request struct {
 
 	Privacy *problem.PrivateSGD `json:"privacy,omitempty"`
 
+	Spent *uint64 `json:"spent,omitempty"` // see problem.BudgetPosition; nil without a budget
+	Pace  float64 `json:"pace,omitzero"`
+
 	isForClient bool // only the process of Client may answer an evaluate or a finish
 }
 

@@ -42,11 +42,14 @@ type RunInfo struct {
 	// IsUnlimited is that of problem.Run.
 	IsUnlimited bool `json:"unlimited,omitempty"`
 
+	// StepBudget is stop.steps, or 0.
+	StepBudget uint64 `json:"budget,omitzero"`
+
 	// MustOverlap is set if the program has to implement local.overlap.
 	MustOverlap bool `json:"-"`
 
-	// LR returns the learning rate of a round that starts from a version; nil if it never changes.
-	LR func(version uint64) float64 `json:"-"`
+	// LR returns the learning rate of a round; nil if it never changes.
+	LR func(problem.Round) float64 `json:"-"`
 
 	// PrivateSGD is the plan of every round with privacy.kind: sample; otherwise nil.
 	PrivateSGD *problem.PrivateSGD `json:"-"`
@@ -66,6 +69,14 @@ type RunInfo struct {
 	// CallsCombine and CallsSelect are those of problem.Run.
 	CallsCombine bool `json:"-"`
 	CallsSelect  bool `json:"-"`
+}
+
+// nameStepKey returns the key that makes a round's steps depend on its client's speed.
+func (r *RunInfo) nameStepKey() string {
+	if slices.Contains(r.ChangedLocalKeys, "local.shorten_slow_rounds") {
+		return "local.shorten_slow_rounds"
+	}
+	return "local.steps_by_speed"
 }
 
 // Pool is a pool of processes of one trainer program. It implements problem.Problem.
@@ -191,8 +202,11 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 	var report problem.Report
 	m := request{Op: "work", Client: r.Client, Round: r.Number, Version: r.Version, Seed: r.Seed, Epochs: r.Epochs, Steps: r.Steps}
 	m.Retain = p.kept.retainedStates(r.Client)
+	if p.run.StepBudget > 0 {
+		m.Spent, m.Pace = &r.Budget.Spent, max(1, r.Budget.Pace)
+	}
 	if p.run.LR != nil {
-		m.LR = p.run.LR(r.Version)
+		m.LR = p.run.LR(r)
 		// If the rate has underflowed, omitting the field would select the base rate.
 		if m.LR == 0 && semantics.Has(p.run.Rules.Number(), semantics.ZeroLearningRate) {
 			m.LR = math.SmallestNonzeroFloat64
@@ -213,8 +227,8 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 			return newProtocolError("reports an effective sample size of %g for %d samples", a.ESS, a.Samples)
 		}
 		if r.Steps > 0 && a.Steps > r.Steps && !p.run.MustOverlap {
-			p.warnOnce("steps", "local.steps_by_speed: client %d was assigned %d steps, but reports %d, so a simulated round is too short: "+
-				"take round.steps steps, or remove the key", r.Client, r.Steps, a.Steps)
+			p.warnOnce("steps", "%s: client %d was assigned %d steps, but reports %d, so a simulated round is too short: "+
+				"take round.steps steps, or remove the key", p.run.nameStepKey(), r.Client, r.Steps, a.Steps)
 		}
 		if p.run.NeedsESS && a.ESS == 0 && a.Samples > 0 {
 			p.warnOnce("ess", "staleness.kind: ess: client %d reports no effective sample size, so its update is not discounted: "+

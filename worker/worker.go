@@ -117,7 +117,8 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	w.identity = newRunIdentity(&w.Config, d)
 	w.takesTurns = hasTwoVectors(&cfg.Run, modelBytes, n)
 	w.pool = trainingPool[T]{
-		codec: codec, rules: client.NewRules(cfg.Run.Ledger(), cfg.Run.Seed), dir: cfg.Dir, configYAML: w.identity.configYAML,
+		codec: codec, rules: client.NewRules(cfg.Run.Ledger(), cfg.Run.Seed, cfg.Run.Local.StepRule()),
+		dir: cfg.Dir, configYAML: w.identity.configYAML,
 		keepUndoState: cfg.Run.Staleness.Cutoff > 0, hasScripts: local.WantsFinalModel, sizedLater: d.SizedLater, tensors: local.Tensors,
 		log: cfg.Log, shouldCrash: cfg.shouldCrash, policy: cfg.Rules, privacy: cfg.Run.Privacy,
 		queue: make(chan *roundJob[T], n), results: make(chan *roundJob[T], 2*n),

@@ -27,26 +27,28 @@ func (c *Config) emulatesSpeed() bool { return c.Emulate && !c.KeepsRealSpeed }
 // computeWorkload returns the work of a client's next round where that depends on the client's
 // speed: its epochs under a time budget, or its steps. Otherwise both are 0. An emulated machine
 // has the configured speed. A real machine has the speed of its last round, and starts with one
-// epoch or with all steps.
-func (e *emulator[T]) computeWorkload(c *hostedClient[T]) (epochs float64, steps int) {
-	budget, steps := float64(e.cfg.Run.Local.Budget), e.cfg.Run.Local.StepsBySpeed
+// epoch or with all steps. assignedSteps is protocol.Note.Steps, which a restart of the worker does not lose.
+func (e *emulator[T]) computeWorkload(c *hostedClient[T], assignedSteps int) (epochs float64, steps int) {
+	budget, rule := float64(e.cfg.Run.Local.Budget), e.cfg.Run.Local.StepRule()
 	switch {
+	case assignedSteps > 0 && (rule.ShortensSlowRounds || !e.cfg.emulatesSpeed()):
+		return 0, min(assignedSteps, rule.Steps)
 	case e.cfg.emulatesSpeed() || e.requiresExactBaseVersion:
 		return e.fleet.Epochs(c.id), e.fleet.Steps(c.id)
 	case budget > 0 && c.nanosPerEpochOrStep > 0:
 		return budget / c.nanosPerEpochOrStep, 0
 	case budget > 0:
 		return 1, 0
-	case steps > 0 && c.nanosPerEpochOrStep > 0 && e.runFastestStepNanos > 0:
-		return 0, fleet.StepsBySpeed(steps, e.runFastestStepNanos, c.nanosPerEpochOrStep)
+	case rule.Steps > 0 && c.nanosPerEpochOrStep > 0 && e.runFastestStepNanos > 0: // a leader before release 0.7.0 assigns no steps
+		return 0, rule.CountSteps(e.runFastestStepNanos, c.nanosPerEpochOrStep)
 	}
-	return 0, steps
+	return 0, rule.Steps
 }
 
 // delayUpdate holds a round's update back until the emulated machine has computed and uploaded it.
 func (e *emulator[T]) delayUpdate(c *hostedClient[T], r *activeRound[T], t *roundJob[T]) {
 	if e.cfg.emulatesSpeed() {
-		computeTime := time.Duration(e.fleet.ComputeReported(c.id, t.seq, t.report.Samples))
+		computeTime := time.Duration(e.fleet.ComputeReported(c.id, t.seq, t.plan.Round.Steps, t.report.Samples))
 		e.extendRoundForEmulation(c, r.baseReadyAt.Add(computeTime-e.emulatedOverlap(c, r, t.seq)))
 	} else if c.emulatedTrainingEnd = r.baseReadyAt.Add(t.trainingTime); c.emulatedTrainingEnd.Before(time.Now()) {
 		c.emulatedTrainingEnd = time.Now() // training did not wait for the emulated download, which may have ended first

@@ -10,8 +10,8 @@ import (
 // Under a time budget a real machine starts with one epoch, and then follows its measured speed.
 func TestEmulatorFitsEpochsToTheBudget(t *testing.T) {
 	e := emulator[float64]{cfg: &Config{Run: testConfig(t, func(c *config.Config) { c.Local.Budget = 6e9 })}}
-	first, _ := e.computeWorkload(&hostedClient[float64]{})
-	if later, _ := e.computeWorkload(&hostedClient[float64]{nanosPerEpochOrStep: 2e9}); first != 1 || later != 3 {
+	first, _ := e.computeWorkload(&hostedClient[float64]{}, 0)
+	if later, _ := e.computeWorkload(&hostedClient[float64]{nanosPerEpochOrStep: 2e9}, 0); first != 1 || later != 3 {
 		t.Errorf("%v epochs at first and %v later, want 1 and 3", first, later)
 	}
 }

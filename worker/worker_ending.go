@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/client"
 	"weir/privacy/budget"
 	"weir/problem"
 	"weir/record"
@@ -52,7 +53,11 @@ func (p *trainingPool[T]) runRound(t *roundJob[T], operator problem.Operator[T],
 	if err := p.payForRound(t); err != nil {
 		return problem.Report{}, err
 	}
-	return operator.Work(t.ctx, t.plan.Round, x, delta)
+	report, err := operator.Work(t.ctx, t.plan.Round, x, delta)
+	if err == nil {
+		err = client.CompleteRound(p.rules, p.codec, &t.plan.Round, &report, delta)
+	}
+	return report, err
 }
 
 // wantsFinalModel reports whether the trainers get the run's result, as far as that is known.

@@ -51,7 +51,9 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 			Round: w.pool.rules.NewRound(c.id, c.Working, r.base.Number, c.State), Base: &r.base.Version, Direction: r.base.direction,
 		},
 	}
-	t.plan.Round.Epochs, t.plan.Round.Steps = w.emulator.computeWorkload(c)
+	assignment := c.FindAssignment(c.Working)
+	t.plan.Round.Budget = assignment.Budget
+	t.plan.Round.Epochs, t.plan.Round.Steps = w.emulator.computeWorkload(c, assignment.Steps)
 	t.ctx, r.cancel = context.WithCancel(w.ctx)
 	if c.Working == c.Seq {
 		t.plan.Density = c.Density
@@ -185,7 +187,7 @@ func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
 		Downloaded: r.downloadedBytes, Returned: c.returnedUpdates,
 	}
 	if w.emulatesSpeed() { // an emulated machine has a core for each client
-		report.Computed = max(report.Computed, w.emulator.fleet.ComputeReported(c.id, t.seq, t.report.Samples))
+		report.Computed = max(report.Computed, w.emulator.fleet.ComputeReported(c.id, t.seq, t.plan.Round.Steps, t.report.Samples))
 	}
 	if !w.Emulate {
 		report.Queued = int64(t.startedAt.Sub(r.baseReadyAt))

@@ -33,7 +33,7 @@ var defaultNotes = map[string]string{
 	"staleness.kind":       "The default is polynomial for fedasync and fedbuff with identical weights, unless aggregate.combine is clip",
 	"outer.kind":           "The default is co2 with aggregate.kind co2",
 	"selection.headroom":   "The default is 4 with selection.adapt_density",
-	"stop.versions":        "The default is 0 if stop.time or stop.rounds is set",
+	"stop.versions":        "The default is 0 if stop.time, stop.rounds or stop.steps is set",
 }
 
 // keysWithEffectiveDefaults returns config.Describe with the defaults that a run really gets, and

@@ -29,6 +29,7 @@ type Status struct {
 	Window    int                    `json:"window"`                 // updates in the open window
 
 	Updates     record.UpdateCounts `json:"updates"`
+	Steps       uint64              `json:"steps,omitzero"` // the spent part of stop.steps
 	BytesUp     uint64              `json:"bytes_up"`
 	BytesDown   uint64              `json:"bytes_down"`
 	TrainLoss   float64             `json:"train_loss"`        // mean training loss of the newest version's updates

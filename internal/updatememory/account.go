@@ -28,7 +28,14 @@ func (s Settings) HasAdaptiveStep() bool {
 
 // SeparatesSlowClients reports whether the model keeps the slow clients' part of H in a second vector.
 func (s Settings) SeparatesSlowClients() bool {
-	return s.HasAdaptiveStep() && s.hasBehaviour(semantics.LimitedReuse)
+	return s.HasAdaptiveStep() && s.hasBehaviour(semantics.LimitedReuse) && !s.limitsScale()
+}
+
+// limitsScale reports whether aggregate.scale bounds the step. That bound takes the place of the rules
+// for slow clients and small runs.
+func (s Settings) limitsScale() bool {
+	memory, _ := s.Memory.(aggregate.MeanMemory)
+	return memory.Scale > 0
 }
 
 func (s Settings) hasBehaviour(b semantics.Behaviour) bool {

@@ -51,7 +51,11 @@ func (a *Account) RecordDecoded(id uint32, staleness uint64) (isInSlowPart bool)
 		return false
 	}
 	a.changeTerm(id, func(t *term) {
-		if a.markReturned(t); t.speed != unclassified || !a.settings.SeparatesSlowClients() {
+		a.markReturned(t)
+		if a.settings.limitsScale() {
+			t.speed = fastClient
+		}
+		if t.speed != unclassified || !a.settings.SeparatesSlowClients() {
 			return
 		}
 		a.progress = a.run.Progress()

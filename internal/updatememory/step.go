@@ -1,6 +1,7 @@
 package updatememory
 
 import (
+	"cmp"
 	"math"
 
 	"weir/aggregate"
@@ -62,7 +63,7 @@ func (r adaptiveScale) observeModel(a *Account, m Model) {
 func (adaptiveScale) adaptScale(a *Account, cosine float64) {
 	if !math.IsNaN(cosine) {
 		scale := float64(a.scale.Steps * portable.Pow(stepScaleGrowth, cosine-targetCosine))
-		a.scale.Steps = min(maxStepScale, max(minStepScale/(1+a.scale.Lag), scale))
+		a.scale.Steps = min(cmp.Or(a.memory.Scale, maxStepScale), max(minStepScale/(1+a.scale.Lag), scale))
 	}
 }
 
@@ -75,7 +76,7 @@ func (a *Account) SparseStepScale() float64 {
 }
 
 func (a *Account) initialScale() float64 {
-	return portable.Pow(float64(a.activeClients()), initialScaleExponent)
+	return cmp.Or(a.memory.Scale, portable.Pow(float64(a.activeClients()), initialScaleExponent))
 }
 
 // advancePeriod adds the open window to the period, and returns its part of the given step scale.

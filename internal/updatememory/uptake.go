@@ -1,6 +1,10 @@
 package updatememory
 
-import "math"
+import (
+	"math"
+
+	"weir/internal/semantics"
+)
 
 // With an adaptive step size, a client's stored update h_i is an exponential moving average (EMA) of
 // its updates. The client sends u (delta_i - h_i), for the EMA coefficient or "uptake" u, and the server
@@ -31,7 +35,7 @@ func (s Settings) Uptake() float64 {
 	switch {
 	case !s.HasAdaptiveStep():
 		return 1
-	case !s.SeparatesSlowClients() || s.SendsFirstInFull():
+	case !s.hasBehaviour(semantics.LimitedReuse) || s.SendsFirstInFull():
 		return maxUptake
 	}
 	uptake := min(maxUptake, minUptake*math.Sqrt(max(1, float64(s.Clients)/float64(s.Concurrency))))

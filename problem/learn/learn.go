@@ -33,7 +33,7 @@ type Problem struct {
 	partition         *partition.Partition
 	seed              uint64
 	localTraining     problem.Local
-	lrSchedule        problem.Schedule
+	learningRate      problem.LearningRate
 	l2                float64
 	isConvex          bool
 	evaluationSplit   string // the evaluated samples: test, validation or train
@@ -60,7 +60,7 @@ func (c Config) Open(ctx context.Context, r problem.Run) (any, error) {
 }
 
 func (c Config) open(r problem.Run) (*Problem, error) {
-	p := &Problem{seed: r.Seed, localTraining: r.Local, lrSchedule: r.Schedule, l2: c.L2}
+	p := &Problem{seed: r.Seed, localTraining: r.Local, learningRate: r.LearningRate(), l2: c.L2}
 	_, p.isConvex = c.Model.Model.(network.Convex)
 	var err error
 	if p.dataSet, err = c.Read(r); err != nil {

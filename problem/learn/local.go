@@ -38,7 +38,7 @@ func (o *sgdOperator) Work(ctx context.Context, r problem.Round, x, delta []floa
 	samples := o.problem.partition.SamplesOf(r.Client)
 	todo := computeRoundLimits(o.problem.localTraining, len(samples), r)
 	o.randomSource.Seed(r.Seed, trainingRandomStream)
-	o.lr = o.problem.lrSchedule.Of(o.problem.localTraining.LR, r.Version)
+	o.lr = o.problem.learningRate.Of(r)
 	o.resetMomentum()
 	w := delta
 	single := (todo.maxSteps == 1 || todo.maxSamples <= todo.batchSize) && o.canUpdateInPlace(todo.batchSize) &&

@@ -43,7 +43,7 @@ func (c Config) openSiteProblem(ctx context.Context, r problem.Run) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	p := &siteProblem{Problem: &Problem{seed: r.Seed, localTraining: r.Local, lrSchedule: r.Schedule, l2: c.L2}}
+	p := &siteProblem{Problem: &Problem{seed: r.Seed, localTraining: r.Local, learningRate: r.LearningRate(), l2: c.L2}}
 	if p.dataSet, p.unknownTestRows, err = table.Encode(schema); err != nil {
 		return nil, problem.Fault("problem.dataset", "%w", err)
 	}

@@ -75,8 +75,8 @@ func (c Config) Open(ctx context.Context, r problem.Run) (any, error) {
 // args.
 func buildTrainerRunInfo(r *problem.Run) trainer.RunInfo {
 	run := trainer.RunInfo{Name: r.Name, Kind: "sim", Seed: r.Seed, Clients: r.Clients, Local: r.Local, Rules: r.Rules}
-	if lr, schedule := r.Local.LR, r.Schedule; schedule != nil {
-		run.LR = func(version uint64) float64 { return schedule.Of(lr, version) }
+	if r.Schedule != nil {
+		run.LR = r.LearningRate().Of
 	}
 	if run.CallsCombine, run.CallsSelect = r.CallsCombine, r.CallsSelect; len(r.SelectionArgs) > 0 {
 		run.SelectionArgs = json.PreserveFloats(r.SelectionArgs)
@@ -106,7 +106,7 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 	}
 	run.Args, run.MustOverlap = json.PreserveFloats(c.Args), r.Local.Overlap > 0
 	run.PrivateSGD, run.ChangedLocalKeys, run.NeedsESS = r.PrivateSGD, r.ChangedLocalKeys, r.NeedsESS
-	run.IsUnlimited = r.IsUnlimited
+	run.IsUnlimited, run.StepBudget = r.IsUnlimited, r.StepBudget
 	if !semantics.Has(r.Rules.Number(), semantics.FloatArgs) {
 		run.Args = c.Args
 	}

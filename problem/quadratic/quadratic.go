@@ -29,9 +29,8 @@ type Problem struct {
 	centres       [][]float64
 	clientWeights []float64 // client weights p_i
 
-	lr         float64
-	lrSchedule problem.Schedule
-	localSteps float64
+	learningRate problem.LearningRate
+	localSteps   float64
 }
 
 // Config holds the settings of the problem kind quadratic.
@@ -86,7 +85,7 @@ func (c Config) Open(_ context.Context, r problem.Run) (any, error) {
 		}
 	}
 	p := newProblem(q)
-	p.lr, p.lrSchedule, p.localSteps = l.LR, r.Schedule, max(float64(l.Steps), l.Epochs)
+	p.learningRate, p.localSteps = r.LearningRate(), max(float64(l.Steps), l.Epochs)
 	return p, nil
 }
 
@@ -184,7 +183,7 @@ func (o *operator) Work(ctx context.Context, r problem.Round, x, delta []float64
 	steps := cmp.Or(r.Epochs, float64(r.Steps), o.problem.localSteps)
 	report := problem.Report{Steps: max(1, int(math.Round(steps)))}
 	report.Samples = report.Steps * o.problem.Samples[r.Client]
-	local, lr := delta, o.problem.lrSchedule.Of(o.problem.lr, r.Version)
+	local, lr := delta, o.problem.learningRate.Of(r)
 	copy(local, x)
 	for range report.Steps {
 		if err := ctx.Err(); err != nil {

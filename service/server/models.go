@@ -131,7 +131,7 @@ func (s *server) handleSaveModel(c *apiCall) (any, error) {
 	}
 	return service.SavedModel{
 		Version: summary.Versions, Seconds: summary.VirtualSeconds, Sim: summary.Kind == "sim",
-		Rounds: int(summary.Updates.Committed) / max(1, summary.Clients),
+		Rounds: int(summary.Updates.Committed) / max(1, summary.Clients), Steps: summary.Steps,
 	}, nil
 }
 

@@ -124,6 +124,8 @@ func checkResumable(dir string, stop config.Stop, sets []string) error {
 		next = fmt.Sprintf("go on to a later one, such as --set stop.versions=%d", 2*s.Versions)
 	case stop.Rounds > 0 && uint64(stop.Rounds)*uint64(s.Clients) <= s.Updates.Committed:
 		next = fmt.Sprintf("go on for longer, such as --set stop.rounds=%d", 2*int(s.Updates.Committed)/max(1, s.Clients))
+	case stop.Steps > 0 && uint64(stop.Steps) <= s.Steps:
+		next = fmt.Sprintf("go on for longer, such as --set stop.steps=%d", 2*s.Steps)
 	case stop.Time > 0 && stop.Time.Seconds() <= s.VirtualSeconds:
 		next = fmt.Sprintf("go on to a later time, such as --set stop.time=%v", 2*stop.Time)
 	case !changed:
@@ -138,7 +140,7 @@ func checkResumable(dir string, stop config.Stop, sets []string) error {
 func CheckResumeOverrides(sets []string) error {
 	for _, set := range sets {
 		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(key, "stop.") {
-			return console.Usagef("--set %s: would make it another run: --resume takes stop.versions, stop.time, stop.target and stop.patience, or stop.rounds", set)
+			return console.Usagef("--set %s: would make it another run: --resume takes stop.versions, stop.time, stop.target and stop.patience, or stop.rounds and stop.steps", set)
 		}
 	}
 	return nil

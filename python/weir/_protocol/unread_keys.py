@@ -24,6 +24,7 @@ _VALUES_BY_KEY = {
     "local.schedule": {"round.lr"},
     "local.budget": {"round.epochs"},
     "local.steps_by_speed": {"round.steps"},
+    "local.shorten_slow_rounds": {"round.steps"},
 }
 
 
