@@ -143,6 +143,9 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 	if lag := s.DownloadLag; lag != nil && lag.Distance > 0 {
 		fmt.Fprintf(out, "  %-19s %.0f%% of the distance that the server's model has travelled\n", "download lag", 100*lag.Fraction)
 	}
+	if t := report.MeasureThroughput(l); t != nil {
+		fmt.Fprintf(out, "  %-19s %s\n", "throughput", t.Describe())
+	}
 	if c, err := report.Compare([]*record.Loaded{l}, nil); err == nil && c.Runs[0].DescribeBottleneck() != "" {
 		fmt.Fprintf(out, "  %-19s %s\n", "waited", c.Runs[0].DescribeBottleneck())
 		if command := formatPredictCommand(j, l); command != "" {

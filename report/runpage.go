@@ -24,6 +24,7 @@ func singleRunPage(l loadedRun, c Comparison) page {
 		l.resultSections(c.Target),
 		eventsSection(l),
 		machinesSection(l, c.Runs[0]),
+		throughputSection(l),
 		selectionSection(l),
 		stalenessSection(l, c.Runs[0].Little),
 		compressionSection(l),
