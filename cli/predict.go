@@ -203,7 +203,7 @@ func printPredictions(term console.Terminal, f *report.Forecast) error {
 		size := func(v float64) string { return words.Bytes(uint64(v)) }
 		row := []string{
 			p.Name, p.Seconds.FormatWith(console.FormatSeconds), p.BytesUp.FormatWith(size),
-			p.Bias.FormatWith(console.FormatNumber), p.Staleness.FormatWith(console.FormatNumber),
+			p.FindShownBias().FormatWith(console.FormatNumber), p.Staleness.FormatWith(console.FormatNumber),
 			p.Updates.FormatWith(console.FormatNumber), p.Versions.FormatWith(console.FormatNumber),
 			p.Final.FormatWith(console.FormatNumber), p.BytesDown.FormatWith(size),
 		}

@@ -194,12 +194,7 @@ func summariseRepetitions(name string, draws []*runResult, t report.Target) repo
 		Versions:  rangeOf(func(r *runResult) float64 { return float64(r.summary.Versions) }),
 		Updates:   rangeOf(func(r *runResult) float64 { return float64(r.summary.Updates.Committed) / r.summary.VirtualSeconds }),
 		Staleness: rangeOf(func(r *runResult) float64 { return r.summary.Staleness.Mean }),
-		Bias: rangeOf(func(r *runResult) float64 {
-			if r.summary.Bias.IsOfOfferedWeights {
-				return math.NaN()
-			}
-			return r.summary.Bias.TotalVariation
-		}),
+		Bias:      rangeOf(func(r *runResult) float64 { return r.summary.Bias.TotalVariation }),
 		Final:     rangeOf(func(r *runResult) float64 { return r.trackTarget(t).Last }),
 		Seconds:   toTarget(func(at *record.TimeToTarget) float64 { return at.Seconds }),
 		Needed:    toTarget(func(at *record.TimeToTarget) float64 { return float64(at.Versions) }),
@@ -207,6 +202,7 @@ func summariseRepetitions(name string, draws []*runResult, t report.Target) repo
 		BytesDown: toTarget(func(at *record.TimeToTarget) float64 { return float64(at.BytesDown) }),
 	}
 	for _, r := range draws {
+		p.IsOfOfferedWeights = r.summary.Bias.IsOfOfferedWeights
 		p.Waits.Add(r.phaseTimes, 1/float64(len(draws)))
 	}
 	return p

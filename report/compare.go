@@ -144,7 +144,7 @@ type ComparedRun struct {
 	BytesDown      uint64                   `json:"bytes_down"`
 	StalenessMean  float64                  `json:"staleness_mean"`
 	StalenessP95   int                      `json:"staleness_p95"`
-	Bias           float64                  `json:"bias_total_variation"` // see FindBias
+	Bias           float64                  `json:"bias_total_variation"`
 	Gini           float64                  `json:"participation_gini"`
 	Samples        uint64                   `json:"samples"` // training samples processed for committed updates
 	Metrics        map[string]record.Metric `json:"metrics"`
@@ -164,6 +164,8 @@ type ComparedRun struct {
 	// Coarse is set if any run of the pool has too few evaluations to tell when it reached the
 	// target. TimeToTarget then depends on evaluate.every.
 	Coarse bool `json:"coarse,omitzero"`
+	// IsOfOfferedWeights says that Bias is that of weights which the user's function may have ignored.
+	IsOfOfferedWeights bool `json:"of_offered_weights,omitzero"`
 }
 
 // reliableTimeToTarget returns when the run reached the target, or nil if it did not or the time is
@@ -221,8 +223,9 @@ func compareRuns(all []loadedRun, times []criticalPathAnalysis, target *Target) 
 			Dir: l.Dir, Name: s.Name, Kind: s.Kind, Aggregate: l.Setting("aggregate.kind"), Seed: s.Seed, Code: l.Code.Identity(),
 			StoppedBy: s.StoppedBy, Versions: s.Versions, VirtualSeconds: s.VirtualSeconds, WallSeconds: s.WallSeconds,
 			Committed: s.Updates.Committed, Sent: s.Updates.Sent, BytesUp: s.Bytes.Up, BytesDown: s.Bytes.Down,
-			StalenessMean: s.Staleness.Mean, StalenessP95: s.Staleness.P95, Bias: FindBias(l.Loaded), Gini: s.Bias.Gini,
-			Samples: s.Samples, Metrics: s.Metrics, ByClient: s.ByClient, Privacy: s.Privacy,
+			StalenessMean: s.Staleness.Mean, StalenessP95: s.Staleness.P95, Bias: s.Bias.TotalVariation, Gini: s.Bias.Gini,
+			IsOfOfferedWeights: usesOwnWeights(l.Loaded),
+			Samples:            s.Samples, Metrics: s.Metrics, ByClient: s.ByClient, Privacy: s.Privacy,
 			Waits: times[i].timeShares, Little: times[i].littlesLaw, classMetrics: ClassMetrics(&s),
 			Workers: times[i].workers, Findings: times[i].findings,
 			lateMean: l.computeLateMean(c.Metric), tailMean: c.Tail.average(l, c.Metric), clientNames: s.ClientNames,

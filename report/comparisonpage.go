@@ -151,7 +151,7 @@ func (c Comparison) describeEquilibria() string {
 
 // biasPhrase returns intro followed by the bias of a pool, or "" if it has none, as games do not.
 func (c Comparison) biasPhrase(pool int, intro string) string {
-	bias := c.Pools[pool].Figures["bias"].Mean
+	bias := c.findShownFigure(c.Pools[pool], "bias").Mean
 	if c.allWaterFillingGames || math.IsNaN(bias) {
 		return ""
 	}

@@ -35,6 +35,8 @@ type Prediction struct {
 	// Saved is the time to target that a what-if variant saves, paired by draw; nil for other
 	// configs.
 	Saved *Range `json:"seconds_saved,omitempty"`
+	// IsOfOfferedWeights says that Bias is that of weights which the user's function may have ignored.
+	IsOfOfferedWeights bool `json:"of_offered_weights,omitzero"`
 }
 
 // Range is the median, minimum and maximum over the draws of a config. Draws that miss the target
@@ -83,7 +85,7 @@ func (p *Prediction) dominates(other *Prediction) bool {
 }
 
 func (p *Prediction) costs() [3]float64 {
-	return [3]float64{p.Seconds.Cost(), p.Bias.Cost(), p.sumBytes().Cost()}
+	return [3]float64{p.Seconds.Cost(), p.FindShownBias().Cost(), p.sumBytes().Cost()}
 }
 
 // sumBytes returns the bytes to the target in both directions.

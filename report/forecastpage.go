@@ -155,7 +155,7 @@ func (f *Forecast) paretoSection() section {
 	bytes := chart.RangeScatter{Label: "bytes up and down against time to target", X: time, Y: chart.Axis{Unit: chart.Bytes}}
 	for i, color := range f.assignColors() {
 		p := &f.Predictions[i]
-		point := chart.Point{Name: p.Name, X: toChartRange(p.Seconds), Y: toChartRange(p.Bias), Color: color, Hollow: !p.Efficient}
+		point := chart.Point{Name: p.Name, X: toChartRange(p.Seconds), Y: toChartRange(p.FindShownBias()), Color: color, Hollow: !p.Efficient}
 		bias.Marks = append(bias.Marks, point)
 		point.Y = toChartRange(p.sumBytes())
 		bytes.Marks = append(bytes.Marks, point)
@@ -192,7 +192,7 @@ func (f *Forecast) resultTable() *htmlTable {
 			row = append(row, cell{Text: saved})
 		}
 		for _, text := range []string{
-			p.BytesUp.FormatWith(chart.Size), p.BytesDown.FormatWith(chart.Size), p.Bias.FormatWith(chart.Number),
+			p.BytesUp.FormatWith(chart.Size), p.BytesDown.FormatWith(chart.Size), p.FindShownBias().FormatWith(chart.Number),
 			p.Staleness.FormatWith(chart.Number), p.Updates.FormatWith(chart.Number), p.Versions.FormatWith(chart.Number),
 		} {
 			row = append(row, cell{Text: text})

@@ -27,7 +27,7 @@ func (c Comparison) SpreadsheetRows(variedKeys ...string) ([][]string, error) {
 				return
 			}
 			switch {
-			case slices.Contains(clusterPhaseColumns, name):
+			case slices.Contains(clusterPhaseColumns, name) || name == "of_offered_weights":
 				if cell != "0" && !slices.Contains(laterNames, name) {
 					laterNames = append(laterNames, name)
 				}

@@ -56,7 +56,7 @@ func (c *Comparison) resultTable(isFull bool) *htmlTable {
 		for i, p := range c.Pools {
 			made := cell{Text: texts[i], Color: i, Strong: column.key == c.rankingKey()}
 			if column.showBar {
-				made.Bar = percentOf(p.Figures[column.key].Mean, math.Max(1, c.findLargestFigure(column.key)))
+				made.Bar = percentOf(c.findShownFigure(p, column.key).Mean, math.Max(1, c.findLargestFigure(column.key)))
 			}
 			g.Rows[i] = append(g.Rows[i], made)
 		}
@@ -77,14 +77,14 @@ func (c *Comparison) formatFigures(key string, unit chart.Unit, digits int) (uni
 	scale, unitName := unit.Scale(cmp.Or(c.findLargestFigure(key), 10)) // an empty column has the base unit
 	estimates := make([]Estimate, len(c.Pools))
 	for i, p := range c.Pools {
-		estimates[i] = p.Figures[key].dividedBy(scale)
+		estimates[i] = c.findShownFigure(p, key).dividedBy(scale)
 	}
 	return unitName, formatColumn(estimates, digits)
 }
 
 func (c *Comparison) findLargestFigure(key string) (largest float64) {
 	for _, p := range c.Pools {
-		if f := p.Figures[key]; f.N > 0 {
+		if f := c.findShownFigure(p, key); f.N > 0 {
 			largest = math.Max(largest, math.Abs(f.Mean))
 		}
 	}

@@ -43,7 +43,7 @@ var ValidationStats = []Statistic{
 	{"seconds to target", func(p *Prediction) float64 { return p.Seconds.Median }},
 	{"updates a second", func(p *Prediction) float64 { return p.Updates.Median }},
 	{"staleness", func(p *Prediction) float64 { return p.Staleness.Median }},
-	{"bias", func(p *Prediction) float64 { return p.Bias.Median }},
+	{"bias", func(p *Prediction) float64 { return p.FindShownBias().Median }},
 }
 
 // CrossPolicyPairs returns the pairs that were calibrated on runs of other policies.

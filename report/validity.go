@@ -21,6 +21,22 @@ func FindBias(l *record.Loaded) float64 {
 	return l.Summary.Bias.TotalVariation
 }
 
+// findShownFigure returns a statistic of a pool for people. Programs also get the bias of offered weights.
+func (c *Comparison) findShownFigure(p Pool, key string) Estimate {
+	if key == "bias" && slices.ContainsFunc(p.Runs, func(i int) bool { return c.Runs[i].IsOfOfferedWeights }) {
+		return NewEstimate(nil)
+	}
+	return p.Figures[key]
+}
+
+// FindShownBias returns the bias of a prediction for people, which is NaN if a function may have ignored the weights.
+func (p *Prediction) FindShownBias() Range {
+	if p.IsOfOfferedWeights {
+		return Range{math.NaN(), math.NaN(), math.NaN()}
+	}
+	return p.Bias
+}
+
 // HasBias reports whether the bias and the clients' shares of the model say something about a run.
 // Clients that own blocks of the model are not averaged.
 func HasBias(l *record.Loaded) bool {
