@@ -18,6 +18,8 @@ import (
 // unattended. When restarted workers join such a run, it pauses until the others are back. Whether a
 // worker has kept running shows in its heartbeats, so a new leader needs no entry in the log.
 //
+// The sites of an asynchronous run may take turns. Such a run therefore pauses only if its leader is new too.
+//
 // Only the leader loop uses attendance. Its times are those of the lease clock.
 type attendance struct {
 	cfg      *Config
@@ -27,6 +29,7 @@ type attendance struct {
 	holdUntil time.Duration // other workers may follow one that has stopped, or one that has reconnected
 
 	isUnattended    bool
+	wasAttended     bool            // in this term
 	witnessDeadline time.Duration   // a witness has joined by this time
 	pauseDeadline   time.Duration   // 0 unless the run pauses after a restart
 	returnedWorkers map[string]bool // during that pause
@@ -44,12 +47,26 @@ func newAttendance(cfg *Config, sessions *sessionTable) *attendance {
 
 // beginTerm starts without a witness. expectsRestart says that the workers are known to have exited.
 func (a *attendance) beginTerm(expectsRestart bool) {
-	if a.isUnattended, a.hasStopped = true, false; expectsRestart {
+	if a.isUnattended, a.wasAttended, a.hasStopped = true, false, false; expectsRestart {
 		a.pauseDeadline = a.sessions.leaseClock.now + protocol.RestartTimeout
 	}
 }
 
 func (a *attendance) isPaused() bool { return a.pauseDeadline > 0 }
+
+// hasEnoughClients reports whether an asynchronous run has the clients with which it would also start.
+func (a *attendance) hasEnoughClients() bool {
+	minimum, connected := a.cfg.Run.Clients.Minimum, 0
+	if minimum == 0 || a.cfg.waitsForRounds() {
+		return false
+	}
+	for id := range uint32(len(a.sessions.clientHosts)) {
+		if a.sessions.isConnected(id) {
+			connected++
+		}
+	}
+	return connected >= minimum
+}
 
 // delaysWorker reports whether a worker's rounds must wait for the end of the pause.
 func (a *attendance) delaysWorker(w *workerSession) bool {
@@ -68,7 +85,7 @@ func (a *attendance) recordHeartbeat(w *workerSession, h *protocol.Hello, isStar
 	case w.isDraining && a.cfg.waitsForRounds():
 		a.holdUntil = now + protocol.Lease
 	case w.isDraining || !a.isUnattended:
-	case w.joinedAt <= a.witnessDeadline || a.hasStopped:
+	case w.joinedAt <= a.witnessDeadline || a.hasStopped || a.wasAttended && !a.cfg.waitsForRounds():
 		if a.endOutage(); len(a.held) > 0 {
 			a.holdUntil = now + protocol.Lease
 		}
@@ -80,7 +97,7 @@ func (a *attendance) recordHeartbeat(w *workerSession, h *protocol.Hello, isStar
 // endOutage ends any pause, and makes the connected workers witnesses.
 func (a *attendance) endOutage() {
 	now := a.sessions.leaseClock.now
-	a.isUnattended, a.pauseDeadline, a.witnessDeadline = false, 0, now+1
+	a.isUnattended, a.wasAttended, a.pauseDeadline, a.witnessDeadline = false, true, 0, now+1
 	clear(a.returnedWorkers)
 	for id, c := range a.held {
 		a.held[id] = heldClient{c.clientLastSeen, now}

@@ -67,12 +67,13 @@ func (l *leader[T]) isRevoked(id uint32) bool {
 	return folder != nil && !slices.ContainsFunc(folder.Users.All(), hostsClient)
 }
 
-// endPauseIfDueLocked ends the pause after a restart once nobody is missing.
+// endPauseIfDueLocked ends the pause after a restart once nobody is missing, or enough clients are back.
 func (l *leader[T]) endPauseIfDueLocked(s *replica.State[T]) {
 	if !l.attendance.isPaused() {
 		return
 	}
-	if w := l.decideProgressLocked(s).Wait; w == nil || w.Code != replica.WaitForRestart {
+	w := l.decideProgressLocked(s).Wait
+	if w == nil || w.Code != replica.WaitForRestart || s.Ledger.Stopped() == "" && l.attendance.hasEnoughClients() {
 		l.attendance.endOutage()
 	}
 }
