@@ -113,7 +113,7 @@ func warnOfUnsentEdits(term console.Terminal, l *launch.Launch) {
 	if err != nil || codeErr != nil || len(code.Revisions) == 0 {
 		return
 	}
-	sources, _ := record.HashPrograms(cfg)
+	sources := record.ListPrograms(cfg).HashAgain(code.Newest().Sources)
 	if edited := sources.ListChanged(code.Newest().Sources); len(edited) > 0 {
 		fmt.Fprintf(term.Err, "weir: the launch lacks your edits of %s; once it has failed or is paused, %s sends them\n",
 			display.ReplaceUnprintable(words.ShortList(edited)), l.FormatCommand("update"))

@@ -21,6 +21,7 @@ import (
 	"weir/internal/atomicfile"
 	"weir/internal/dirlock"
 	"weir/internal/semantics"
+	"weir/internal/sourcecode"
 	"weir/problem/learn/dataset"
 	"weir/record"
 	"weir/replica"
@@ -113,7 +114,11 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 		if err := runfolder.RecordClusterCode(ctx, r.dir, r.cfg, c.Resume != "", p.PrintNotice); err != nil {
 			return err
 		}
+		modules := runfolder.NewModuleList(r.cfg, nil)
+		defer modules.Remove()
+		os.Setenv(sourcecode.ModuleListVariable, modules.Path) //nolint:errcheck // the name is valid
 		err = r.cluster.Run(ctx, r.newObserver(p))
+		err = cmp.Or(err, modules.AmendCode(r.dir, c.Resume != ""))
 	}
 	p.ClearLine()
 	if ctx.Err() != nil {

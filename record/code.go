@@ -41,13 +41,11 @@ type Revision struct {
 	Commit string `json:"git_commit,omitempty"`
 }
 
-// HashPrograms returns the digests of the source files of a config's programs on this machine, and the
-// folder of the first program.
-func HashPrograms(c config.Config) (sources sourcecode.Digests, folder string) {
-	sources = sourcecode.Digests{}
+// ListPrograms returns the programs that a config starts.
+func ListPrograms(c config.Config) (all sourcecode.Programs) {
 	add := func(command []string, dir kind.Path) {
-		if sources.AddCommand(command, string(dir)); len(command) > 0 && folder == "" {
-			folder = string(dir)
+		if len(command) > 0 {
+			all = append(all, sourcecode.Program{Command: command, Folder: string(dir)})
 		}
 	}
 	if p, is := c.Problem.Config.(program.Config); is {
@@ -59,7 +57,14 @@ func HashPrograms(c config.Config) (sources sourcecode.Digests, folder string) {
 	if p, is := c.Selection.Rule.(selection.ByProgram); is {
 		add(p.Command, p.Folder)
 	}
-	return sources, folder
+	return all
+}
+
+// Includes reports whether two runs have the same code, as far as other has recorded it. A run may have
+// recorded files that it never loaded.
+func (c Code) Includes(other Code) bool {
+	return c.Identity() == other.Identity() || len(c.Revisions) == 1 && len(other.Revisions) == 1 &&
+		len(other.Newest().Sources) > 0 && c.Newest().Sources.Includes(other.Newest().Sources)
 }
 
 // Identity returns a text that is equal for runs of the same code, or "" if the code is unknown. For a

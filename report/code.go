@@ -23,19 +23,23 @@ func identifyCodes(runs []loadedRun, configs []string) []string {
 		byConfig[text] = append(byConfig[text], i)
 	}
 	for _, members := range byConfig {
+		// A run that has recorded more files comes first, and stands for those whose files it includes.
+		slices.SortStableFunc(members, func(a, b int) int { return len(runs[b].Code.Newest().Sources) - len(runs[a].Code.Newest().Sources) })
 		byCode := map[string][]int{}
 		for _, i := range members {
-			byCode[runs[i].Code.Identity()] = append(byCode[runs[i].Code.Identity()], i)
+			first := members[slices.IndexFunc(members, func(other int) bool { return runs[other].Code.Includes(runs[i].Code) })]
+			code := runs[first].Code.Identity()
+			byCode[code] = append(byCode[code], i)
 		}
 		if len(byCode) == 2 && byCode[""] != nil { // seeds were added to the runs of an earlier release
 			continue
 		}
 		for code, same := range byCode {
-			values, seeds := map[string]bool{}, map[uint64]bool{}
+			seeds := map[uint64]bool{}
 			for _, i := range same {
-				values[runs[i].Code.Newest().Values], seeds[runs[i].Summary.Seed] = true, true
+				seeds[runs[i].Summary.Seed] = true
 			}
-			followsSeed := len(values) == len(same) && len(seeds) == len(same) // as in a loop over seeds
+			followsSeed := len(seeds) == len(same) // as in a loop over seeds, whose variables may also choose a device
 			for _, i := range same {
 				if codes[i] = code; !followsSeed {
 					codes[i] += runs[i].Code.Newest().Values

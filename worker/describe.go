@@ -144,8 +144,7 @@ func (s *initialModelSender[T]) publishFrames(ctx context.Context, first, end in
 // text nor their names leave the site. A private run sends none, since it would confirm a guess at a file.
 func addCodeDigest(d problem.Description, run config.Config) *problem.Description {
 	if semantics.Has(run.Rules(), semantics.RecordedCode) && !run.Privacy.Enabled() {
-		sources, _ := record.HashPrograms(run)
-		d.CodeDigest = sources.Sum()
+		d.CodeDigest = record.ListPrograms(run).HashAll().Sum()
 	}
 	return &d
 }

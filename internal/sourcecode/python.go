@@ -14,10 +14,12 @@ const maxRoots = 64
 var (
 	commentPattern = regexp.MustCompile(`(?m)#.*$`)
 	importPattern  = regexp.MustCompile(`(?m)(?:^|[;:])[ \t]*(?:from[ \t]+([\pL\w.]+)[ \t]+)?import[ \t]*(\([^)]*\)|[ \t][^;\n]+)`)
-	// dynamicImportPattern matches the calls whose modules are known only when the program runs.
-	dynamicImportPattern = regexp.MustCompile(`\b(import_module|__import__|spec_from_file_location|run_path|run_module|instantiate)\(`)
-	searchPathPattern    = regexp.MustCompile(`sys\.path\b.*`)
-	stringPattern        = regexp.MustCompile(`["']([^"']*)["']`)
+	// The next two match the calls whose modules are known only when the program runs.
+	importByNamePattern = regexp.MustCompile(`\b(import_module|__import__|instantiate)\(`)
+	runByPathPattern    = regexp.MustCompile(`\b(spec_from_file_location|run_path|run_module)\(`)
+	componentPattern    = regexp.MustCompile(`(?m)^\s*(?:client|server)app\s*=\s*["']([\pL\w.]+):`)
+	searchPathPattern   = regexp.MustCompile(`sys\.path\b.*`)
+	stringPattern       = regexp.MustCompile(`["']([^"']*)["']`)
 )
 
 // listImports returns the modules that Python source may import. A name after "from x import" may be
@@ -57,8 +59,20 @@ func (s *search) addImports(dir, source string) {
 		}
 		s.addModule(roots, name)
 	}
-	if dynamicImportPattern.MatchString(source) {
-		s.addAllModules()
+	s.importsByName = s.importsByName || importByNamePattern.MatchString(source)
+	s.runsByPath = s.runsByPath || runByPathPattern.MatchString(source)
+}
+
+// addFlowerApp adds the settings of a Flower app, and the modules that they name.
+func (s *search) addFlowerApp() {
+	settings := s.resolve("pyproject.toml")
+	if s.importsByName = true; !isRegular(settings) {
+		return
+	}
+	s.addFile(settings)
+	text, _, _ := readAndHash(settings) //nolint:errcheck // the app reports an unreadable file itself
+	for _, m := range componentPattern.FindAllStringSubmatch(text, -1) {
+		s.addModule(s.roots, m[1])
 	}
 }
 
@@ -87,10 +101,6 @@ func (s *search) addModule(roots []string, name string) {
 // addAllModules adds the Python files below the command's folder, the shallowest first, so that a
 // large folder of data cannot hide them. It skips environments and the folders of runs.
 func (s *search) addAllModules() {
-	if s.hasWalked {
-		return
-	}
-	s.hasWalked = true
 	for dirs, walked := []string{s.folder}, 0; len(dirs) > 0 && walked < maxWalkedEntries; dirs = dirs[1:] {
 		entries, _ := os.ReadDir(dirs[0]) //nolint:errcheck // Python cannot import from an unreadable folder either
 		for _, e := range entries {

@@ -1,7 +1,8 @@
 // Package sourcecode finds and hashes the project's own source files that a command uses.
 //
 // It reads the files and runs nothing, because a sweep must know whether a finished run is still
-// current without starting its program. Installed libraries are not the project's own.
+// current without starting its program. A program that has run adds the modules that it has loaded.
+// Installed libraries are not the project's own.
 package sourcecode
 
 import (
@@ -51,38 +52,104 @@ func (d Digests) ListChanged(other Digests) []string {
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return d[name] == other[name] })
 }
 
-// AddCommand adds the files that a command names, and the modules that they import.
-func (d Digests) AddCommand(command []string, folder string) {
-	folder, err := filepath.Abs(folder)
-	if err != nil || len(command) == 0 {
-		return
+// Includes reports whether d has every file of other, with the same content.
+func (d Digests) Includes(other Digests) bool {
+	for name, digest := range other {
+		if d[name] != digest {
+			return false
+		}
 	}
-	s := &search{folder: folder, digests: Digests{}}
+	return true
+}
+
+// Program is a command, and the folder in which it runs.
+type Program struct {
+	Command []string
+	Folder  string
+}
+
+// Programs are the programs of one run.
+type Programs []Program
+
+// HashAll returns the files that the commands name, and the modules that these may import. For a program that imports
+// modules by name, those are all in its folder.
+func (ps Programs) HashAll() Digests {
+	return ps.hash(func(s *search) {
+		if s.importsByName || s.runsByPath {
+			s.addAllModules()
+		}
+	})
+}
+
+// HashLoaded is HashAll for programs that have run, and have reported the paths of their modules.
+func (ps Programs) HashLoaded(paths []string) Digests {
+	return ps.hash(func(s *search) {
+		if hasReported := s.addLoaded(paths); s.importsByName && !hasReported || s.runsByPath {
+			s.addAllModules()
+		}
+	})
+}
+
+// HashAgain returns the present digests of the files that a run has recorded, and of all that its commands
+// certainly use. Other files, such as a new script beside them, are no part of that run.
+func (ps Programs) HashAgain(recorded Digests) Digests {
+	all, certain := ps.HashAll(), ps.hash(func(*search) {})
+	maps.DeleteFunc(all, func(name, _ string) bool { return recorded[name] == "" && certain[name] == "" })
+	for name := range recorded {
+		for _, p := range ps {
+			if path := filepath.Join(p.Folder, name); all[name] == "" && filepath.Ext(name) == ".py" && isRegular(path) {
+				if _, digest, err := readAndHash(path); err == nil {
+					all[name] = digest
+				}
+			}
+		}
+	}
+	return all
+}
+
+// hash returns the files that the text of the programs refers to, and those that complete adds.
+func (ps Programs) hash(complete func(*search)) Digests {
+	d := Digests{}
+	for _, p := range ps {
+		folder, err := filepath.Abs(p.Folder)
+		if err != nil || len(p.Command) == 0 {
+			continue
+		}
+		s := &search{folder: folder, digests: Digests{}}
+		s.addCommand(p.Command)
+		complete(s)
+		for path, digest := range s.digests {
+			name, _ := filepath.Rel(folder, path)    //nolint:errcheck // both paths are absolute
+			for d[name] != "" && d[name] != digest { // another command's folder has a file of this name
+				name = filepath.Base(folder) + "/" + name
+			}
+			d[name] = digest
+		}
+	}
+	return d
+}
+
+// search collects the files of one command.
+type search struct {
+	folder  string
+	roots   []string // where Python looks for modules
+	digests Digests  // by absolute path
+	// importsByName says that only the running program knows its modules. With runsByPath, not even Python keeps a list.
+	importsByName, runsByPath bool
+}
+
+// addCommand adds the files that a command names, and the modules that their import statements name.
+func (s *search) addCommand(command []string) {
 	for _, root := range append([]string{".", "src"}, filepath.SplitList(os.Getenv("PYTHONPATH"))...) {
 		s.addRoot(s.resolve(root))
 	}
 	// A compiled trainer is its own code. An interpreter or a launcher is not.
 	if path := s.resolve(command[0]); strings.Contains(command[0], "/") && !isInstalled(path) &&
-		(!filepath.IsAbs(command[0]) || strings.HasPrefix(path, folder+"/")) {
+		(!filepath.IsAbs(command[0]) || strings.HasPrefix(path, s.folder+"/")) {
 		s.addFile(path)
 	}
 	s.addWords(command)
 	s.addWords(splitShellWords(strings.Join(command, " "))) // as in sh -c "python train.py"
-	for path, digest := range s.digests {
-		name, _ := filepath.Rel(folder, path)    //nolint:errcheck // both paths are absolute
-		for d[name] != "" && d[name] != digest { // another command's folder has a file of this name
-			name = filepath.Base(folder) + "/" + name
-		}
-		d[name] = digest
-	}
-}
-
-// search collects the files of one command.
-type search struct {
-	folder    string
-	roots     []string // where Python looks for modules
-	digests   Digests  // by absolute path
-	hasWalked bool     // addAllModules has run
 }
 
 func (s *search) resolve(path string) string {
@@ -99,9 +166,8 @@ func splitShellWords(text string) []string {
 func (s *search) addWords(all []string) {
 	for i, word := range all {
 		switch {
-		case word == "weir.flower": // it loads the modules that the app's settings name
-			s.addFile(s.resolve("pyproject.toml"))
-			s.addAllModules()
+		case word == "weir.flower":
+			s.addFlowerApp()
 		case i > 0 && (all[i-1] == "-m" || all[i-1] == "--module"):
 			s.addModule(s.roots, word+".__main__")
 		case slices.Contains(sourceExtensions, strings.ToLower(filepath.Ext(word))):
@@ -113,7 +179,7 @@ func (s *search) addWords(all []string) {
 
 // addFile adds a file and what it refers to. It skips an unreadable file, which the program reports itself.
 func (s *search) addFile(path string) {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || s.digests[path] != "" || len(s.digests) >= maxFiles {
+	if s.digests[path] != "" || len(s.digests) >= maxFiles || !isRegular(path) {
 		return
 	}
 	head, digest, err := readAndHash(path)
@@ -153,6 +219,11 @@ func isInstalled(path string) bool {
 
 func isEnvironment(dir string) bool {
 	return hasEntry(dir, "pyvenv.cfg") || hasEntry(dir, "conda-meta")
+}
+
+func isRegular(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
 }
 
 func hasEntry(dir, name string) bool {

@@ -33,10 +33,58 @@ func TestCommandsHaveTheFilesThatTheyUse(t *testing.T) {
 		"python missing.py":                     "",
 		"python any.py":                         "a.py any.py lib/tool.py pkg/__init__.py pkg/__main__.py pkg/deep.py pkg/near.py plot.py sub/far.py train.py",
 	} {
-		d := Digests{}
-		d.AddCommand(strings.Fields(command), dir)
+		d := Programs{{strings.Fields(command), dir}}.HashAll()
 		if got := strings.Join(d.ListChanged(nil), " "); got != want {
 			t.Errorf("%s: got %q, want %q", command, got, want)
+		}
+	}
+}
+
+func TestOnlyLoadedModulesIdentifyARun(t *testing.T) {
+	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
+	t.Setenv("PYTHONPATH", "")
+	write := func(name, text string) {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, text := range map[string]string{
+		"train.py": "import late\nimport_module(name)", "net.py": "import layer", "layer.py": "", "plot.py": "", "path.py": "run_path(p)",
+		"pyproject.toml": "serverapp = 'server:app'\nclientapp = \"net:app\"", "server.py": "",
+	} {
+		write(name, text)
+	}
+	if err := os.Symlink(dir, link); err != nil {
+		t.Skip(err)
+	}
+	const all = "layer.py net.py path.py plot.py server.py train.py"
+	for _, c := range []struct{ command, loaded, want string }{
+		{"python train.py", "train.py net.py ../library.py", "layer.py net.py train.py"},
+		{"python train.py", "plot.py", all}, // the report of another program
+		{"python path.py", "path.py", all},
+		{"python -m weir.flower", "net.py", "layer.py net.py pyproject.toml server.py"},
+	} {
+		var paths []string
+		for name := range strings.FieldsSeq(c.loaded) {
+			paths = append(paths, filepath.Join(dir, name))
+		}
+		if got := strings.Join(Programs{{strings.Fields(c.command), link}}.HashLoaded(paths).ListChanged(nil), " "); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.command, got, c.want)
+		}
+	}
+	p := Programs{{[]string{"python", "train.py"}, dir}}
+	everything, loaded := p.HashAll(), p.HashLoaded([]string{dir + "/train.py", dir + "/net.py"}) // release 0.6.0 recorded everything
+	for _, c := range []struct{ edited, wantOfLoaded, wantOfEverything string }{
+		{"new.py", "", ""},
+		{"plot.py", "", "plot.py"},
+		{"layer.py", "layer.py", "layer.py plot.py"},
+		{"late.py", "late.py layer.py", "late.py layer.py plot.py"},
+	} {
+		write(c.edited, "edited = True")
+		for want, recorded := range map[*string]Digests{&c.wantOfLoaded: loaded, &c.wantOfEverything: everything} {
+			if got := strings.Join(p.HashAgain(recorded).ListChanged(recorded), " "); got != *want {
+				t.Errorf("after writing %s, %q have changed, want %q", c.edited, got, *want)
+			}
 		}
 	}
 }

@@ -83,9 +83,12 @@ def test_functions_of_one_name_are_not_pooled() -> None:
                 config="run.yaml", combine=rule, set={"seed": seed}, out=f"runs/{i}{seed}"
             )
     runs = [f"runs/{name}" for name in ("01", "12", "22", "11", "21", "02")]
-    pools = json.loads(call_weir("report", *runs, "--json").stdout)["pools"]
+    report = json.loads(call_weir("report", *runs, "--json").stdout)
+    pools = report["pools"]
     assert [p["runs"] for p in pools] == [[0, 5], [1, 3], [2, 4]]
-    assert all(p["label"].startswith("code ") and p["figures"]["bias"]["runs"] == 0 for p in pools)
+    assert all(p["label"].startswith("code ") and p["figures"]["bias"]["runs"] == 2 for p in pools)
+    assert all(run["of_offered_weights"] for run in report["runs"])
+    assert "bias" not in call_weir("report", *runs, "--latex").stdout
 
 
 def test_a_function_may_read_the_seed() -> None:
@@ -144,6 +147,19 @@ def test_a_sweep_reuses_only_runs_of_the_present_code() -> None:
     assert restored.stdout == first.stdout
     Path("grid/run-1/code.json").unlink()
     assert "no record of their code" in sweep().stderr
+
+
+@pytest.mark.parametrize("command", [["sim"], ["up", "--coordinators=1", "--workers=1"]])
+def test_the_code_is_what_a_program_has_loaded(command: list[str]) -> None:
+    write_program(CELL)
+    Path("plot.py").write_text("pass")
+    Path("late.py").write_text("pass")
+    Path("method.py").write_text(CELL.replace("calls += 1", "__import__('late')"))
+    call_weir(*command, "run.yaml", "--out=run", "--set=clients.speed={kind: fixed, median: 1ms}")
+    Path("plot.py").write_text("print()")
+    call_weir(command[0], "--resume=run", "--set=stop.versions=6")
+    (revision,) = json.loads(Path("run/code.json").read_text())["revisions"]
+    assert sorted(revision["sources"]) == ["late.py", "main.py", "method.py"]
 
 
 def test_a_cluster_resumes_with_changed_code() -> None:

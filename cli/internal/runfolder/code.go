@@ -16,17 +16,31 @@ import (
 // combine, select and values.
 type CallerCode map[string]string
 
-// measureCode returns the present code of a run. Its digest is empty if the run has no program.
-func measureCode(ctx context.Context, cfg config.Config, caller CallerCode) record.Revision {
+// listPrograms returns the programs that a run starts.
+func listPrograms(cfg config.Config, caller CallerCode) sourcecode.Programs {
 	if caller["trainer"] != "" { // problem.command is not started
 		cfg.Problem.Config = nil
 	}
-	sources, folder := record.HashPrograms(cfg)
+	return record.ListPrograms(cfg)
+}
+
+// measureCode returns the present code of the run in dir. Its digest is empty if the run has no program.
+func measureCode(ctx context.Context, dir string, isResumed bool, cfg config.Config, caller CallerCode) record.Revision {
+	programs, folder := listPrograms(cfg, caller), "."
+	if len(programs) > 0 {
+		folder = cmp.Or(programs[0].Folder, folder)
+	}
+	var sources sourcecode.Digests
+	if before, err := record.ReadCode(dir); isResumed && err == nil {
+		sources = programs.HashAgain(before.Newest().Sources)
+	} else {
+		sources = programs.HashAll()
+	}
 	maps.Copy(sources, caller)
 	delete(sources, "values")
 	r := record.Revision{Digest: sources.Sum(), Sources: sources, Values: caller["values"]}
 	if r.Digest != "" {
-		r.Commit = sourcecode.FindCommit(ctx, cmp.Or(folder, "."))
+		r.Commit = sourcecode.FindCommit(ctx, folder)
 	}
 	return r
 }
@@ -55,7 +69,7 @@ func recordResumedCode(dir string, r record.Revision, notify func(string)) error
 
 // RecordClusterCode records the code with which a local cluster starts or resumes.
 func RecordClusterCode(ctx context.Context, dir string, cfg config.Config, isResumed bool, notify func(string)) error {
-	r := measureCode(ctx, cfg, nil)
+	r := measureCode(ctx, dir, isResumed, cfg, nil)
 	if !isResumed || r.Digest == "" {
 		return recordFirstCode(dir, r)
 	}

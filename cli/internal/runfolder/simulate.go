@@ -15,6 +15,7 @@ import (
 	"weir/cli/internal/flower"
 	"weir/cli/local"
 	"weir/internal/semantics"
+	"weir/internal/sourcecode"
 	"weir/internal/supervise"
 	"weir/record"
 	"weir/report"
@@ -44,7 +45,7 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 		opt.ReadmitsClients = s.StoppedBy == "error" && semantics.Has(j.Config.Rules(), semantics.ResumedFailures)
 	}
 	notify := func(line string) { opt.Warn(errors.New(line)) }
-	if code := measureCode(ctx, j.Config, j.CallerCode); j.resumed {
+	if code := measureCode(ctx, j.Dir, j.resumed, j.Config, j.CallerCode); j.resumed {
 		opt.Resumed = j.newResumeHook(code, notify)
 	} else if err := recordFirstCode(j.Dir, code); err != nil {
 		return nil, simulate.Result{}, j.discardUnstartedRun(err)
@@ -61,11 +62,15 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	if opt.Machine.Env = j.FlowerServer.Environment(); j.InSweep { // a sweep skips the code after training
 		defer j.FlowerServer.Close()
 	}
+	modules := NewModuleList(j.Config, j.CallerCode)
+	defer modules.Remove()
+	opt.Machine.Env = append(opt.Machine.Env, sourcecode.ModuleListVariable+"="+modules.Path)
 	opt.Export = filepath.Join(j.Dir, record.ExportFolder)
 	opt.Ended = func(result simulate.Result, _ error) {
-		states := writeClientStates(j.Dir, result.States) // must precede the summary, which marks the folder as complete
+		// Both must precede the summary, which marks the folder as complete.
+		written := errors.Join(writeClientStates(j.Dir, result.States), modules.AmendCode(j.Dir, j.resumed))
 		loaded, finish = report.Finish(j.Record, result.Summary, result.Model)
-		finish = cmp.Or(finish, states)
+		finish = cmp.Or(finish, written)
 	}
 	result, err := simulate.Run(ctx, j.Config, opt)
 	if result.Summary.Kind == "" { // the run did not start or resume

@@ -100,14 +100,15 @@ func (f *sweepFolder) findRun(cfg config.Config) (foundRun, error) {
 	defer f.mu.Unlock()
 	text := cfg.YAML()
 	found := foundRun{changedFile: f.changed[string(text)]}
-	sources, _ := record.HashPrograms(cfg)
 	for _, run := range slices.Backward(f.folders[string(text)]) {
 		if !isReusable(run) {
 			continue
 		}
-		switch code, err := record.ReadCode(run); {
-		case err != nil:
+		code, err := record.ReadCode(run)
+		if err != nil {
 			return found, err
+		}
+		switch sources := record.ListPrograms(cfg).HashAgain(code.Newest().Sources); {
 		case code.Identity() == sources.Sum():
 			return foundRun{dir: run}, nil
 		case found.dir != "":

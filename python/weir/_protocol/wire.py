@@ -8,6 +8,8 @@ import socket
 import weakref
 from typing import Any
 
+from weir._protocol.loaded_modules import ModuleList
+
 _encode = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
 _decode = json.JSONDecoder().raw_decode  # json.loads takes twice as long, for bytes and white space
 
@@ -26,6 +28,7 @@ class Wire:
 
         """
         self._socket = connection
+        self._modules = ModuleList()
         self._unread = bytearray()
         _open_wires.add(self)
 
@@ -51,6 +54,7 @@ class Wire:
             state: The encoded state; may be empty.
 
         """
+        self._modules.append_new()  # before the reply, after which weir may end the run
         data = text.encode()
         head = len(data).to_bytes(4, "little") + data
         try:
