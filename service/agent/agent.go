@@ -318,18 +318,25 @@ func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *siteRunState,
 	return job
 }
 
-// cleanUpRun removes the files and keys of a finished run. Logs and client states stay.
+// cleanUpRun removes the submitted files and the keys of a finished run. Logs, client states and the
+// trainer's own files stay.
 func (a *agent) cleanUpRun(run uint64) {
-	if o := a.runStates[run]; o.Started > 0 {
+	o := a.runStates[run]
+	if o.Started > 0 {
 		if err := appendAuditEntry(a.Dir, new(o.newAuditEntry("ended"))); err != nil {
 			a.Log.Error("cannot record the end of a run in the audit log", zap.Uint64("run", run), zap.Error(err))
 		}
 	}
 	delete(a.runStates, run)
 	dir := keeper.RunFolder(a.Dir, run)
-	toRemove := []string{member.BundleFolder, member.KeysFolder, pendingReviewFile, bundleFile, bundleFile + ".part", ".env"}
+	toRemove := []string{member.KeysFolder, pendingReviewFile, bundleFile, bundleFile + ".part", ".env"}
 	if _, err := os.Stat(filepath.Join(dir, keeper.LogsFolder)); err != nil { // the run never had a worker here
 		toRemove = []string{"."}
+	} else if saved, err := keepSavedFiles(dir, o.Review); err != nil {
+		a.Log.Warn("cannot move the files that a trainer has saved; the run's working folder stays",
+			zap.String("folder", filepath.Join(dir, member.BundleFolder)), zap.Error(err))
+	} else if toRemove = append(toRemove, member.BundleFolder); saved != "" {
+		a.Log.Info("the files that a trainer has saved stay at this site", zap.Uint64("run", run), zap.String("folder", saved))
 	}
 	for _, name := range toRemove {
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {

@@ -195,6 +195,11 @@ func (a *agent) startDownload(ctx context.Context, r *service.Run, o *siteRunSta
 // unpackBundle unpacks a verified bundle, and records the code that it would run for review.
 func unpackBundle(dir string, r *Review) error {
 	file, to := filepath.Join(dir, bundleFile), filepath.Join(dir, member.BundleFolder)
+	if _, err := os.Stat(filepath.Join(dir, keeper.LogsFolder)); err == nil { // a trainer has run, and its review is lost
+		if _, err := keepSavedFiles(dir, Review{}); err != nil {
+			return err
+		}
+	}
 	if err := cmp.Or(os.RemoveAll(to), bundle.UnpackFile(file, to, bundle.UnpackProgram), os.Remove(file)); err != nil {
 		return err
 	}

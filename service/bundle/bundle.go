@@ -62,6 +62,15 @@ const (
 	maxFiles        = 10_000
 )
 
+// Config returns the text of the bundle's config.
+func (b *Bundle) Config() []byte { return b.config }
+
+// WithConfig returns the bundle with another text as its config.
+func (b Bundle) WithConfig(text []byte) Bundle {
+	b.config = text
+	return b
+}
+
 // Write writes the bundle as a tar archive.
 func (b *Bundle) Write(w io.Writer) error {
 	text, err := json.Marshal(b.Order)

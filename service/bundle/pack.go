@@ -29,7 +29,7 @@ func Pack(file string, cfg config.Config) (Bundle, error) { return PackWithModel
 // PackWithModel is Pack. If model is not empty, that file is added as the run's problem.start,
 // wherever it lies: models are usually in folders that are not sent.
 func PackWithModel(file string, cfg config.Config, model string) (Bundle, error) {
-	b, root, err := listContents(file, cfg, model, filepath.Join(FilesFolder, resumeModelPath))
+	b, root, err := listContents(file, cfg, model, filepath.Join(FilesFolder, ResumeModelPath))
 	if err != nil {
 		return b, err
 	}
@@ -38,8 +38,8 @@ func PackWithModel(file string, cfg config.Config, model string) (Bundle, error)
 		if err != nil {
 			return b, err
 		}
-		b.Files = slices.DeleteFunc(b.Files, func(f File) bool { return f.sourcePath == model || f.Name == resumeModelPath })
-		b.Files = append(b.Files, File{Name: resumeModelPath, Size: info.Size(), sourcePath: model})
+		b.Files = slices.DeleteFunc(b.Files, func(f File) bool { return f.sourcePath == model || f.Name == ResumeModelPath })
+		b.Files = append(b.Files, File{Name: ResumeModelPath, Size: info.Size(), sourcePath: model})
 	}
 	return b, checkSizeLimits(root, b.Files)
 }

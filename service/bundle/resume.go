@@ -10,9 +10,9 @@ import (
 	"weir/internal/safetensors"
 )
 
-// resumeModelPath is the name, among a bundle's files, of the model from which a resumed run
+// ResumeModelPath is the name, among a bundle's files, of the model from which a resumed run
 // starts.
-const resumeModelPath = "weir-resume/model.safetensors"
+const ResumeModelPath = "weir-resume/model.safetensors"
 
 // Repack collects the files of a bundle that was unpacked into folder, for a new run with the
 // config cfg. If model is not empty, that file is added as the run's problem.start.
@@ -21,7 +21,7 @@ func Repack(folder string, cfg config.Config, model string) (b Bundle, err error
 	rewritePaths(&cfg, func(key, path string) string {
 		name, err := filepath.Rel(root, path)
 		if key == "problem.start" && path == model && model != "" {
-			name = resumeModelPath
+			name = ResumeModelPath
 		} else if err != nil || !filepath.IsLocal(name) {
 			return path
 		}
@@ -43,13 +43,13 @@ func Repack(folder string, cfg config.Config, model string) (b Bundle, err error
 		return err
 	}
 	err = fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || name == resumeModelPath && model != "" {
+		if err != nil || d.IsDir() || name == ResumeModelPath && model != "" {
 			return err
 		}
 		return add(name, filepath.Join(root, name))
 	})
 	if err == nil && model != "" {
-		err = add(resumeModelPath, model)
+		err = add(ResumeModelPath, model)
 	}
 	if err != nil {
 		return b, err
@@ -60,14 +60,14 @@ func Repack(folder string, cfg config.Config, model string) (b Bundle, err error
 // IsResumed reports whether the config of a bundle that was unpacked into folder starts from the
 // model of an earlier run.
 func IsResumed(cfg *config.Config, folder string) bool {
-	return string(cfg.Problem.Start) == filepath.Join(folder, FilesFolder, resumeModelPath)
+	return string(cfg.Problem.Start) == filepath.Join(folder, FilesFolder, ResumeModelPath)
 }
 
 // isResumeModel reports whether a bundle's file is the initial model of a resumed run, which is
 // data and needs no review. Only one fixed name qualifies, and only as a valid safetensors file, so
 // that problem.start cannot hide a module from the review.
 func isResumeModel(cfg *config.Config, folder, name string) bool {
-	if name != resumeModelPath || !IsResumed(cfg, folder) {
+	if name != ResumeModelPath || !IsResumed(cfg, folder) {
 		return false
 	}
 	_, err := safetensors.Open(string(cfg.Problem.Start))

@@ -15,9 +15,9 @@ func TestOnlyTheModelOfAResumedRunEscapesTheReview(t *testing.T) {
 		name, content, start string
 		reviewed             bool
 	}{
-		{resumeModelPath, model, resumeModelPath, false},
-		{resumeModelPath, "import os", resumeModelPath, true},
-		{resumeModelPath, model, "other.safetensors", true},
+		{ResumeModelPath, model, ResumeModelPath, false},
+		{ResumeModelPath, "import os", ResumeModelPath, true},
+		{ResumeModelPath, model, "other.safetensors", true},
 		{"numpy.py", model, "numpy.py", true},
 	} {
 		dir := t.TempDir()
