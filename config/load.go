@@ -115,6 +115,9 @@ func load(path string, text []byte, sets []string, base ...string) (Config, erro
 	faults = append(faults, append(file.errs, given.merge(file)...)...)
 	before := maps.Clone(given)
 	for _, set := range sets {
+		if strings.HasPrefix(set, originSection+".") { // from a script that turns a run's config.yaml into flags
+			continue
+		}
 		s := parseSetFlag(set)
 		faults = append(faults, append(s.errs, given.merge(s)...)...)
 	}
