@@ -118,31 +118,50 @@ func (c *launchFetchCmd) fetchResultsLocked(
 	if err := os.RemoveAll(incoming); err != nil {
 		return "", err
 	}
-	var missing *launch.MissingResults
+	var lacking error // what the folder lacks, although the command succeeds
 	if l.Kind == launch.KubernetesSweep {
 		if err = b.Fetch(ctx, out, stage); err == nil {
 			fmt.Fprintf(term.Err, "weir: the sweep is in %s\n", out)
 		}
 	} else if err = b.Fetch(ctx, incoming, stage); runfolder.PathExists(incoming, "") && ctx.Err() == nil {
-		if errors.As(err, &missing) && launch.IsSameFile(out, l.ReadResults().Dir) && hasFetchedAll(l) {
+		isMissing := errors.As(err, new(*launch.MissingResults))
+		switch {
+		case isMissing && launch.IsSameFile(out, l.ReadResults().Dir) && hasFetchedAll(l):
 			fmt.Fprintf(term.Err, "weir: a machine does not answer, but %s has all results already\n", out)
 			return out, os.RemoveAll(incoming)
-		} else if missing != nil {
+		case errors.Is(err, launch.ErrIncomplete):
+			err = fmt.Errorf("%w\nthe cluster still has all results: repeat this command", err)
+		case isMissing:
 			fmt.Fprintf(term.Err, "weir: warning: some results are missing; repeat this command when their machines answer, "+
 				"or give them up with delete --force:\n%v\n", err)
-			err = nil
+			lacking, err = err, nil
 		}
-		err = cmp.Or(err, copyCodeRecord(l.Dir, incoming), (&nodesCollectCmd{Dir: out}).Run(term)) // the logs may explain an error
+		if collectErr := collectFetched(term, l, out, stage); errors.Is(collectErr, errForeignFile) {
+			lacking = errors.Join(lacking, collectErr)
+		} else {
+			err = cmp.Or(err, collectErr)
+		}
 	}
 	if runfolder.PathExists(out, "") {
-		isFinal := err == nil && missing == nil && ctx.Err() == nil && stage != launch.Running
-		results := launch.Results{Dir: out, IsFinal: isFinal, HasSavedFiles: true}
-		if missing != nil {
-			results.Missing = missing.Error()
+		isFinal := err == nil && lacking == nil && ctx.Err() == nil && stage != launch.Running
+		results := launch.Results{Dir: out, IsFinal: isFinal, HasSavedFiles: true, IsVerified: true}
+		if lacking != nil {
+			results.Missing = lacking.Error()
 		}
 		err = errors.Join(err, l.RecordResults(results))
 	}
 	return out, err
+}
+
+// collectFetched makes the run folder out of what has arrived. After an error its logs may show the cause.
+func collectFetched(term console.Terminal, l *launch.Launch, out string, stage launch.Stage) error {
+	incoming := filepath.Join(out, incomingFolder)
+	late, err := l.Plan.SettleStates(incoming)
+	if len(late) > 0 && stage == launch.Finished {
+		fmt.Fprintf(term.Err, "weir: warning: %s missed the end of the run, so clients/ has the states of the last rounds there\n",
+			words.ShortList(late))
+	}
+	return cmp.Or(err, copyCodeRecord(l.Dir, incoming), (&nodesCollectCmd{Dir: out}).collect(term))
 }
 
 // reportOutcome fetches the results of a launch whose wait has ended with outcome, and returns why the
@@ -157,6 +176,7 @@ func (c *launchFetchCmd) reportOutcome(
 		return outcome
 	}
 	out, err := c.fetchResults(ctx, term, l, b, stage)
+	printStartNote(term, l)
 	if !l.IsUpdated || outcome != nil || adviseAfterFailedLaunch(l) != "" { // otherwise the logs have the errors that were corrected
 		launch.PrintTrainerErrors(term.Err, out)
 	}
@@ -174,6 +194,12 @@ func (c *launchFetchCmd) reportOutcome(
 		fmt.Fprintln(term.Err, "weir: "+advice)
 	}
 	return cmp.Or(checkRunResult(loaded.Summary), outcome)
+}
+
+func printStartNote(term console.Terminal, l *launch.Launch) {
+	if note := l.ReadStartNote(); note != "" {
+		fmt.Fprintln(term.Err, "weir: warning: "+note)
+	}
 }
 
 func hasEnded(s record.Summary) bool { return s.StoppedBy != "killed" && s.StoppedBy != "interrupt" }
@@ -247,6 +273,9 @@ type launchDeleteCmd struct {
 func (c *launchDeleteCmd) Run(ctx context.Context, term console.Terminal) error {
 	err := c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
 		if !c.Force {
+			if err := repeatUnverifiedFetch(ctx, term, l, b); err != nil {
+				return err
+			}
 			if err := checkNothingIsLost(ctx, l, b); err != nil {
 				return err
 			}
@@ -258,6 +287,24 @@ func (c *launchDeleteCmd) Run(ctx context.Context, term console.Terminal) error 
 	}
 	fmt.Fprintf(term.Out, "%s is deleted\n", c.Dir)
 	return os.RemoveAll(c.Dir)
+}
+
+// repeatUnverifiedFetch fetches the results again if an earlier release has, since it may have left some behind.
+func repeatUnverifiedFetch(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend) error {
+	if r := l.ReadResults(); !r.IsFinal || r.IsVerified || !runfolder.PathExists(r.Dir, "") {
+		return nil
+	}
+	if hasState, err := b.HasState(ctx); err != nil || !hasState {
+		return nil //nolint:nilerr // checkNothingIsLost reports it
+	}
+	state, err := b.Observe(ctx)
+	if err == nil {
+		_, err = new(launchFetchCmd).fetchResultsLocked(ctx, console.Terminal{Out: term.Err, Err: term.Err}, l, b, state.Stage)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\nnothing is deleted, since an earlier release has fetched the results without verifying them: --force deletes them", err)
+	}
+	return nil
 }
 
 func checkNothingIsLost(ctx context.Context, l *launch.Launch, b launch.Backend) error {

@@ -157,6 +157,7 @@ type stepPlaceCmd struct{ launchArg }
 // Run writes a job's cluster file for the addresses on stdin.
 func (c *stepPlaceCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, _ launch.Backend) error {
+		defer printStartNote(term, l)
 		return launch.SlurmJob{Launch: l}.PlaceNodes(ctx, os.Stdin)
 	})
 }

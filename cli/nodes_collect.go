@@ -36,6 +36,13 @@ type nodesCollectCmd struct {
 
 // Run makes a run folder of the files that scripts/cluster has fetched.
 func (c *nodesCollectCmd) Run(term console.Terminal) error {
+	if err := c.collect(term); !errors.Is(err, errForeignFile) { // releases wrote only the logs and records, into any folder
+		return err
+	}
+	return nil
+}
+
+func (c *nodesCollectCmd) collect(term console.Terminal) error {
 	incoming := filepath.Join(c.Dir, incomingFolder)
 	defer os.RemoveAll(incoming) //nolint:errcheck // the machines still have these files
 	origins, err := takeOrigins(filepath.Join(incoming, local.FetchedFolder))
@@ -87,10 +94,10 @@ func (c *nodesCollectCmd) keepFetchedFiles(incoming string, cause error) error {
 			err = errors.Join(err, mergeInto(filepath.Join(incoming, name), filepath.Join(to, name)))
 		}
 	}
-	if err == nil && errors.Is(cause, errForeignFile) { // releases wrote only these files, into any folder
-		return nil
+	if err != nil {
+		return fmt.Errorf("%s; saving the logs in %s: %w", cause.Error(), to, err)
 	}
-	return errors.Join(fmt.Errorf("%w; the logs are in %s", cause, to), err)
+	return fmt.Errorf("%w; the logs are in %s", cause, to)
 }
 
 var errForeignFile = errors.New("the folder has a file that collect must not replace")

@@ -16,15 +16,10 @@ import (
 
 // writeArchive writes a tar archive of files, which maps each name to its path. Equal files give
 // equal bytes.
-func writeArchive(w io.Writer, files map[string]string) error { return writeFiles(w, files, false) }
-
-// writeResultFiles is writeArchive for the files of a running process, which removes temporary ones.
-func writeResultFiles(w io.Writer, files map[string]string) error { return writeFiles(w, files, true) }
-
-func writeFiles(w io.Writer, files map[string]string, mayVanish bool) error {
+func writeArchive(w io.Writer, files map[string]string) error {
 	archive := tar.NewWriter(w)
 	for _, name := range listSortedKeys(files) {
-		if err := addFile(archive, name, files[name]); err != nil && (!mayVanish || !errors.Is(err, fs.ErrNotExist)) {
+		if err := addFile(archive, name, files[name]); err != nil {
 			return err
 		}
 	}
@@ -68,28 +63,15 @@ func addTree(files map[string]string, prefix, dir string, isWanted func(name str
 	})
 }
 
-// ExtractArchive extracts the folders and regular files of a tar archive into dir. Each file replaces
-// its namesake atomically.
-func ExtractArchive(r io.Reader, dir string) error { return extractEntries(r, dir, false) }
-
 // extractEntries allows links only in an archive that this process has written.
 func extractEntries(r io.Reader, dir string, allowsLinks bool) error {
-	for archive := tar.NewReader(r); ; {
-		h, err := archive.Next()
-		switch {
-		case errors.Is(err, io.EOF):
-			_, err = io.Copy(io.Discard, r) // the writer must not find its pipe closed
-			return err
-		case err != nil:
-			return err
-		case h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeDir && (h.Typeflag != tar.TypeSymlink || !allowsLinks),
-			!filepath.IsLocal(h.Name):
+	return readArchive(r, func(h *tar.Header, content io.Reader) error {
+		if h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeDir && (h.Typeflag != tar.TypeSymlink || !allowsLinks) ||
+			!filepath.IsLocal(h.Name) {
 			return fmt.Errorf("archive entry %q has a path or file type that is not allowed", h.Name)
 		}
-		if err := extractEntry(archive, h, filepath.Join(dir, h.Name)); err != nil {
-			return err
-		}
-	}
+		return extractEntry(content, h, filepath.Join(dir, h.Name))
+	})
 }
 
 func extractEntry(content io.Reader, h *tar.Header, to string) error {

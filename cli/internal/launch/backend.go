@@ -84,6 +84,8 @@ func (f *Failure) Error() string { return f.Why }
 // MissingResults says whose files a fetch lacks.
 type MissingResults struct{ error }
 
+func (m *MissingResults) Unwrap() error { return m.error }
+
 func wrapMissing(err error) error {
 	if err == nil {
 		return nil

@@ -2,12 +2,15 @@ package launch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"weir/cli/console"
@@ -21,16 +24,69 @@ func runProgram(ctx context.Context, in io.Reader, out io.Writer, name string, a
 func runProgramWithEnv(ctx context.Context, env []string, in io.Reader, out io.Writer, name string, args ...string) error {
 	var said bytes.Buffer
 	c := exec.CommandContext(ctx, name, args...)
-	c.Env, c.Stdin, c.Stdout, c.Stderr, c.WaitDelay = env, in, out, &said, time.Second
-	switch err := c.Run(); {
+	c.Env, c.Stdin, c.Stderr, c.WaitDelay = env, in, &said, outputIdleTimeout
+	switch err := runAndCopyOutput(c, out); {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, exec.ErrNotFound):
 		return console.Usagef("%s is not installed, or not on the PATH", name)
-	case err != nil && !errors.Is(err, exec.ErrWaitDelay): // a shared connection of ssh keeps the output open
+	case err != nil:
 		return fmt.Errorf("%s: %w: %s", name, err, takeLastLines(said.String()))
 	}
 	return nil
+}
+
+// outputIdleTimeout is how long the output of a program that has exited may stay open and empty. A shared
+// connection of ssh keeps it open.
+const outputIdleTimeout = time.Second
+
+// runAndCopyOutput runs a program, and copies all its output, however slowly out takes it. Package exec would
+// drop what is left in the pipe after WaitDelay.
+func runAndCopyOutput(c *exec.Cmd, out io.Writer) error {
+	if out == nil {
+		out = io.Discard
+	}
+	r, w, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	c.Stdout = w
+	if err := errors.Join(c.Start(), w.Close()); err != nil {
+		return errors.Join(err, r.Close())
+	}
+	output, copied := &programOutput{pipe: r}, make(chan error, 1)
+	go func() {
+		_, err := io.Copy(out, output)
+		r.Close() // a program whose output is refused must not block
+		copied <- err
+	}()
+	if err = c.Wait(); errors.Is(err, exec.ErrWaitDelay) { // only its stderr has stayed open
+		err = nil
+	}
+	output.hasExited.Store(true)
+	output.limitWait()
+	return cmp.Or(<-copied, err)
+}
+
+// programOutput ends when its pipe is closed, or stays empty after the program has exited.
+type programOutput struct {
+	pipe      *os.File
+	hasExited atomic.Bool
+}
+
+func (o *programOutput) limitWait() {
+	if o.hasExited.Load() {
+		_ = o.pipe.SetReadDeadline(time.Now().Add(outputIdleTimeout)) // without deadlines, reading waits until the pipe is closed
+	}
+}
+
+func (o *programOutput) Read(p []byte) (int, error) {
+	o.limitWait()
+	n, err := o.pipe.Read(p)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		err = io.EOF
+	}
+	return n, err
 }
 
 // maxQuotedLines limits the part of a log that an error repeats.

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"weir/cli/console"
@@ -19,6 +18,7 @@ import (
 	"weir/internal/atomicfile"
 	"weir/internal/json"
 	"weir/internal/words"
+	"weir/record"
 )
 
 // The files of a launch's folder.
@@ -80,8 +80,9 @@ type Spec struct {
 }
 
 // specFormat is the version of the folder. Release 0.5.0 wrote version 1 without a number. Such a launch
-// may run that release's weir, so it must depend on no later step.
-const specFormat = 2
+// may run that release's weir, so it must depend on no later step. Up to version 2, Spec.Project also
+// covered weir's own text.
+const specFormat = 3
 
 var errLaterFormat = errors.New("continue with the release of weir that wrote it, or a later one")
 
@@ -106,6 +107,9 @@ type Launch struct {
 	// IsUploaded says that the project is too large for manifests, so pods wait for a command to send it.
 	IsUploaded bool `json:",omitzero"`
 }
+
+// siteID is the id of every site, so that its claim is found again from another machine.
+const siteID = "site"
 
 // maxNameLength leaves room for the suffixes of objects in the 63 characters of a label.
 const maxNameLength = 32
@@ -138,12 +142,18 @@ func Create(dir string, s Spec, p Plan, project Project) (*Launch, error) {
 		} else if err != nil {
 			return nil, console.Usagef("--out %s: is neither empty nor the folder of a launch", dir)
 		}
-		if s.Kind == SSHRun && old.Kind == SSHRun && !old.hasSubmission() { // no machine has anything of it
-			l.ID = old.ID
+		// No machine has anything of such a launch, which may have come unasked with the files for scripts/cluster.
+		if old.Kind == SSHRun && !old.hasSubmission() {
+			if l.ID = old.ID; s.Kind == KubernetesSite {
+				l.ID = siteID
+			}
+			if err := old.removeOwnFiles(); err != nil {
+				return nil, err
+			}
 			return l, l.writeFiles(project)
 		}
 		if s.Kind != KubernetesSite || old.Kind != s.Kind || old.Name != s.Name { // a site keeps its state when it changes
-			if slices.Contains(project.earlierDigests, old.Project) {
+			if old.Format < specFormat && project.isOfOldLaunch != nil && project.isOfOldLaunch(old) {
 				l.Project = old.Project
 			}
 			if moved := builtin.UnpackAgain(old.Source + "/."); moved != "" && moved == l.Source { // each build has its own folder
@@ -155,7 +165,7 @@ func Create(dir string, s Spec, p Plan, project Project) (*Launch, error) {
 		return l, l.writeFiles(project)
 	}
 	if l.ID = fmt.Sprintf("%.4x", sha256.Sum256([]byte(rand.Text()))); s.Kind == KubernetesSite {
-		l.ID = "site" // so that its claim is found again from another machine
+		l.ID = siteID
 	}
 	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o777), os.MkdirAll(dir, 0o700)); err != nil {
 		return nil, err
@@ -164,6 +174,14 @@ func Create(dir string, s Spec, p Plan, project Project) (*Launch, error) {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	return l, nil
+}
+
+// removeOwnFiles removes what a launch that was never started has written, except its SpecFile.
+func (l *Launch) removeOwnFiles() (err error) {
+	for _, name := range []string{clusterFile, keysFolder, projectFile, sourceConfigFile, record.CodeFile} {
+		err = errors.Join(err, os.RemoveAll(l.joinPath(name)))
+	}
+	return err
 }
 
 func (l *Launch) writeFiles(project Project) error {
@@ -277,6 +295,8 @@ type Results struct {
 	IsFinal bool
 	// HasSavedFiles is false after a fetch of release 0.5.0, which could omit the trainers' own files.
 	HasSavedFiles bool
+	// IsVerified is false after a fetch of release 0.6.0 or earlier, which could lose the end of a transfer.
+	IsVerified bool
 	// Missing says whose files have not arrived.
 	Missing string `json:",omitempty"`
 }

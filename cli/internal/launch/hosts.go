@@ -2,6 +2,7 @@ package launch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,19 +131,32 @@ func buildSSHArgs(machine, command string) []string {
 	return []string{"-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=10", machine, command}
 }
 
-// runRemotely runs a shell command on a machine.
-func (h *Hosts) runRemotely(ctx context.Context, machine string, in *input, out io.Writer, command string) (err error) {
-	switch args := buildSSHArgs(machine, command); {
-	case h.IsDryRun && in != nil:
-		_, err = fmt.Fprintln(h.Term.Out, in.command, "| ssh", quoteWords(args...))
-	case h.IsDryRun:
-		_, err = fmt.Fprintln(h.Term.Out, "ssh", quoteWords(args...))
-	case in == nil:
+// runRemotely runs a shell command on a machine. It fails unless all the command's output has arrived.
+func (h *Hosts) runRemotely(ctx context.Context, machine string, in *input, out io.Writer, command string) error {
+	if h.IsDryRun {
+		return h.printCommand(machine, in, command)
+	}
+	marked := newMarkedOutput(out)
+	return callSSH(ctx, machine, in, marked, formatForLoginShell(marked.markCommand(command)))
+}
+
+// printCommand prints a command without its marks, as a person would type it.
+func (h *Hosts) printCommand(machine string, in *input, command string) error {
+	line := "ssh " + quoteWords(buildSSHArgs(machine, command)...)
+	if in != nil {
+		line = in.command + " | " + line
+	}
+	_, err := fmt.Fprintln(h.Term.Out, line)
+	return err
+}
+
+func callSSH(ctx context.Context, machine string, in *input, out *markedOutput, line string) (err error) {
+	if args := buildSSHArgs(machine, line); in == nil {
 		err = runProgram(ctx, nil, out, "ssh", args...)
-	default:
+	} else {
 		err = pipeData(in.write, func(r io.Reader) error { return runProgram(ctx, r, out, "ssh", args...) })
 	}
-	if err != nil {
+	if err = cmp.Or(err, out.checkComplete()); err != nil {
 		return fmt.Errorf("%s: %w", machine, err)
 	}
 	return nil
@@ -155,10 +169,14 @@ func (h *Hosts) runAfterSetup(ctx context.Context, machine string, out io.Writer
 	if err != nil {
 		return err
 	}
-	if setup := secrets + h.settings.formatSetup(); setup != "" {
-		return h.runRemotely(ctx, machine, newTextInput(setup), out, `weir_home=$PWD; eval "$(cat)" >&2; cd "$weir_home"; `+command)
+	switch setup, marked := secrets+h.settings.formatSetup(), newMarkedOutput(out); {
+	case setup == "":
+		return h.runRemotely(ctx, machine, nil, out, command)
+	case h.IsDryRun:
+		return h.printCommand(machine, newTextInput(formatSetupScript(setup, command)), runStdinCommand)
+	default:
+		return callSSH(ctx, machine, newTextInput(formatSetupScript(setup, marked.markCommand(command))), marked, runStdinCommand)
 	}
-	return h.runRemotely(ctx, machine, nil, out, command)
 }
 
 func selectRole(processes []Process, role string) []Process {
@@ -209,21 +227,31 @@ func (h *Hosts) visitMachines(processes []Process, out io.Writer, visit func(mac
 	return errors.Join(append(errs, err)...)
 }
 
+// prepareUpload returns content as the input of a command that stores it in the file $f.new, and fails unless
+// all of it has arrived.
+func (h *Hosts) prepareUpload(content *input) (in *input, command string, err error) {
+	if command = `cat >"$f.new"`; h.IsDryRun {
+		return content, command, nil
+	}
+	var whole bytes.Buffer
+	if err := content.write(&whole); err != nil {
+		return nil, "", err
+	}
+	command += fmt.Sprintf(` && { [ $(wc -c <"$f.new") -eq %d ] || { echo "only a part of $f has arrived" >&2; false; }; }`, whole.Len())
+	return &input{write: func(w io.Writer) error {
+		_, err := whole.WriteTo(w)
+		return err
+	}}, command, nil
+}
+
 // sendFile replaces a file atomically, since it may be in use.
 func (h *Hosts) sendFile(ctx context.Context, machine string, content *input, name, mode string) error {
-	var whole bytes.Buffer // the size tells a whole file from one whose transfer was interrupted
-	command := "f=" + words.ShellQuote("./"+name) + `; cat >"$f.new"`
-	if !h.IsDryRun {
-		if err := content.write(&whole); err != nil {
-			return err
-		}
-		command += fmt.Sprintf(` && [ $(wc -c <"$f.new") -eq %d ]`, whole.Len())
-		content = &input{write: func(w io.Writer) error {
-			_, err := whole.WriteTo(w)
-			return err
-		}}
+	in, store, err := h.prepareUpload(content)
+	if err != nil {
+		return err
 	}
-	return h.runRemotely(ctx, machine, content, nil, h.inDir(command+" && chmod "+mode+` "$f.new" && mv "$f.new" "$f"`))
+	command := "f=" + words.ShellQuote("./"+name) + "; " + store + " && chmod " + mode + ` "$f.new" && mv "$f.new" "$f"`
+	return h.runRemotely(ctx, machine, in, nil, h.inDir(command))
 }
 
 // sendCluster gives each machine the cluster file, and only the keys of its own processes. It goes from
@@ -242,7 +270,12 @@ func (h *Hosts) sendCluster(ctx context.Context, processes []Process) error {
 }
 
 func (h *Hosts) sendKeys(ctx context.Context, machine string, owners ...string) error {
-	return h.runRemotely(ctx, machine, newArchiveInput(h.Keys, owners...), nil, h.inDir("mkdir -p keys && tar -xmof - -C keys"))
+	in, store, err := h.prepareUpload(newArchiveInput(h.Keys, owners...))
+	if err != nil {
+		return err
+	}
+	return h.runRemotely(ctx, machine, in, nil,
+		h.inDir(`f=keys.tar; trap 'rm -f "$f.new"' EXIT; `+store+` && mkdir -p keys && tar -xmof - -C keys <"$f.new"`))
 }
 
 // copyLogs appends the new part of each log to its copy in dir.

@@ -243,6 +243,7 @@ func (h *Hosts) moveClients(ctx context.Context, processes []Process, moves []Mo
 		}
 		files := h.newRemoteInput(ctx, processes[from].Machine,
 			fmt.Sprintf("./weir launch step hand-over %s/%s %s", h.runDir, m.From, m.Clients))
+		files.write = verifyInTransit(files.write)
 		if err := h.runRemotely(ctx, processes[to].Machine, files, nil,
 			h.inDir("./weir launch step receive "+h.runDir+"/"+m.To)); err != nil {
 			return fmt.Errorf("moving clients from %s to %s: %w", m.From, m.To, err)

@@ -66,7 +66,7 @@ func (h *Hosts) inspectProcesses(ctx context.Context, processes []Process) (all 
 	return all
 }
 
-// parseReport reads the process's part of what inspectCommand has printed. A login script may print first.
+// parseReport reads the process's part of what inspectCommand has printed.
 func (s *processState) parseReport(text string) {
 	isOwn := false
 	for line := range strings.SplitSeq(text, "\n") {

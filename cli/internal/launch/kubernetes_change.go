@@ -223,9 +223,9 @@ func (k *kubernetes) moveClients(ctx context.Context, moves []Move) error {
 	}
 	return k.withWorkerClaims(ctx, slices.Compact(slices.Sorted(slices.Values(workers))), func() error {
 		for _, m := range moves {
-			err := pipeData(func(w io.Writer) error {
+			err := pipeData(verifyInTransit(func(w io.Writer) error {
 				return k.runInPod(ctx, nameReader(m.From), nil, w, "launch", "step", "hand-over", podState, m.Clients.String())
-			}, func(r io.Reader) error {
+			}), func(r io.Reader) error {
 				return k.runInPod(ctx, nameReader(m.To), r, nil, "launch", "step", "receive", podState)
 			})
 			if err != nil {

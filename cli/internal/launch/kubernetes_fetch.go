@@ -78,11 +78,9 @@ func (k *kubernetes) withWorkerClaims(ctx context.Context, workers []string, use
 
 // copyFromPod extracts into dir the archive that a step writes in a pod.
 func (k *kubernetes) copyFromPod(ctx context.Context, pod, dir string, step ...string) error {
-	return pipeData(
-		func(w io.Writer) error {
-			return k.runInPod(ctx, pod, nil, w, append([]string{"launch", "step"}, step...)...)
-		},
-		func(r io.Reader) error { return ExtractArchive(r, dir) })
+	return fetchArchive(func(w io.Writer) error {
+		return k.runInPod(ctx, pod, nil, w, append([]string{"launch", "step"}, step...)...)
+	}, dir)
 }
 
 // recordTimeouts say how long a node may take for its record, after the workers have ended.
@@ -153,10 +151,7 @@ func (k *kubernetes) fetchRecords(ctx context.Context, o observation, dir string
 			continue
 		}
 		err = k.copyFromPod(ctx, id, dir, "results", id, podState, "--wait="+timeout.String(), "--private")
-		if hasRecord = hasRecord || err == nil; err != nil {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, local.FetchedFolder, id)))
-		}
-		timeout = min(timeout, recordTimeouts[Failed])
+		hasRecord, timeout = hasRecord || err == nil, min(timeout, recordTimeouts[Failed])
 	}
 	if hasRecord {
 		return nil

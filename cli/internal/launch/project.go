@@ -18,7 +18,6 @@ import (
 	"weir/config"
 	"weir/internal/atomicfile"
 	"weir/internal/words"
-	"weir/ledger"
 	"weir/problem/program"
 	"weir/service/agent"
 	"weir/service/bundle"
@@ -29,8 +28,8 @@ type Project struct {
 	write  func(io.Writer) error // writes a tar archive, which a start model can make too large for memory
 	digest string
 	source string // the folder that the files come from
-	// earlierDigests are the digests that earlier releases gave the same project: its config states their rules.
-	earlierDigests      []string
+	// isOfOldLaunch reports whether a launch of format 1 or 2, whose digest is another, has this project.
+	isOfOldLaunch       func(*Launch) bool
 	leftOut             []string // the files and folders that are not copied
 	trainer, startModel string
 	sourceConfig        []byte // of a run, with this machine's paths
@@ -68,15 +67,19 @@ func PackRun(file string, cfg config.Config, s Spec, isExcluded ExcludeFunc) (Pr
 	if err != nil {
 		return Project{}, console.Usagef("%v", err)
 	}
-	project, err := newBundledProject(root, b)
-	project.leftOut, project.trainer, project.startModel, project.Warning = b.LeftOut, FindTrainer(cfg), selection.Model, warning
-	project.sourceConfig = cfg.Written()
-	// Release 0.5.0 has no launch of a project that it could not pack.
-	if old, err := bundle.PackExcept(file, cfg.UnderRules(min(cfg.Rules(), ledger.RulesV6)), selection.IsExcluded); err == nil &&
-		(selection.IsShared || old.PrepareForSites(file) == nil) {
-		earlier, _ := newBundledProject(root, old)
-		project.earlierDigests = []string{earlier.digest}
+	b.Order.Nonce = "" // equal projects have equal archives
+	project := Project{
+		write: b.Write, source: root, leftOut: b.LeftOut, trainer: FindTrainer(cfg), startModel: selection.Model, Warning: warning,
+		sourceConfig: cfg.Written(),
 	}
+	project.isOfOldLaunch = func(old *Launch) bool {
+		if old.Format > 1 {
+			return hasOldDigest(old, b)
+		}
+		fewer, err := bundle.PackExcept(file, cfg, selection.IsExcluded) // format 1 has neither submodules nor a start model
+		return err == nil && (selection.IsShared || fewer.PrepareForSites(file) == nil) && hasOldDigest(old, fewer)
+	}
+	project.digest, err = digestWritten(b, selection.IsShared)
 	return project, err
 }
 
@@ -105,15 +108,6 @@ func findStartModel(start, root string, s Spec) (model, warning string, err erro
 		return "", "", console.Usagef("problem.start: %v", err)
 	}
 	return "", "problem.start: this machine has no " + start + ", so the cluster must have it when the run starts", nil
-}
-
-func newBundledProject(root string, b bundle.Bundle) (Project, error) {
-	b.Order.Nonce = "" // equal projects have equal digests
-	copied := b
-	copied.Files = slices.DeleteFunc(slices.Clone(b.Files), func(f bundle.File) bool { return f.Link }) // they come and go with results
-	project, err := newProject(root, copied.Write)
-	project.write = b.Write
-	return project, err
 }
 
 // saveProject writes the compressed archive into the launch's folder, and returns its size.

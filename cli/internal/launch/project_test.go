@@ -11,29 +11,64 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/ledger"
+	"weir/service/bundle"
 )
 
-func TestALaunchOfRelease050CanBeRepeated(t *testing.T) {
-	const digest = "4c8ba85e64bcf40960abd47d298caac44084d54b589e5a2072ba7b29397da00f" // from that release
-	file, dir := filepath.Join(t.TempDir(), "run.yaml"), t.TempDir()
+func TestALaunchOfAReleaseCanBeRepeated(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "run.yaml")
 	if err := os.WriteFile(file, []byte("{aggregate: {kind: fedfix}, staleness: {kind: gap}}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	old := Launch{Dir: dir, Format: 1, Spec: Spec{Kind: SlurmRun, Project: digest, Source: filepath.Dir(file)}}
-	if err := old.saveLaunch(); err != nil {
+	for _, release := range []string{"76141677", "eaef009d"} {
+		dir := t.TempDir()
+		err := os.CopyFS(dir, os.DirFS("testdata/released/"+release))
+		old, openErr := Open(dir)
+		if err = errors.Join(err, openErr); err != nil {
+			t.Fatal(err)
+		}
+		old.Source = filepath.Dir(file)
+		if err := old.saveLaunch(); err != nil {
+			t.Fatal(err)
+		}
+		for _, sets := range [][]string{nil, {"seed=2"}, {"seed=1"}} {
+			cfg, err := config.Load(file, sets)
+			if err != nil {
+				t.Fatal(err)
+			}
+			project, err := PackRun(file, cfg, old.Spec, func(_, _ string) bool { return false })
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := Create(dir, old.Spec, old.Plan, project); (err == nil) != (sets == nil) {
+				t.Errorf("%s with the changes %q: %v", release, sets, err)
+			}
+		}
+	}
+}
+
+// The digest is part of the format, so no change of a default or a comment may reach it.
+func TestTheDigestCoversOnlyWhatTheUserWrote(t *testing.T) {
+	dir := t.TempDir()
+	writeTestFiles(t, dir, map[string]string{
+		"run.yaml": "{problem: {kind: program, command: [python, train.py], args: {a: {b: 1}}}, staleness: {kind: gap}, local: {lr: 1e-2}}",
+	})
+	cfg, err := config.Load(dir+"/run.yaml", nil)
+	if err != nil {
 		t.Fatal(err)
 	}
-	for _, sets := range [][]string{nil, {"seed=2"}} {
-		cfg, err := config.Load(file, sets)
-		if err != nil {
-			t.Fatal(err)
-		}
-		project, err := PackRun(file, cfg, Spec{Kind: SlurmRun}, func(_, _ string) bool { return false })
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := Create(dir, Spec{Kind: SlurmRun}, Plan{}, project); (err == nil) != (sets == nil) {
-			t.Errorf("with the changes %q: %v", sets, err)
+	for _, rules := range []ledger.Rules{ledger.RulesV6, ledger.NewestRules} {
+		b, err := bundle.Pack(dir+"/run.yaml", cfg.UnderRules(rules))
+		text, formatErr := formatWrittenSettings(b.Config())
+		const want = `"local.lr" "0.01"
+"name" "run"
+"problem.args.a.b" "1"
+"problem.command" "[python train.py]"
+"problem.folder" "files"
+"problem.kind" "program"
+"staleness.kind" "gap"`
+		if err = errors.Join(err, formatErr); err != nil || text != want {
+			t.Errorf("rules %d: %v\n%s", rules, err, text)
 		}
 	}
 }

@@ -150,7 +150,7 @@ func (s *Script) Collect(ctx context.Context, dir, run string) error {
 				fmt.Fprintln(out, "ssh", quoteWords(buildSSHArgs(machine, s.inDir(command))...), "| tar", quoteWords(extract...))
 				continue
 			}
-			err := pipeData(s.newRemoteInput(ctx, machine, command).write,
+			err := pipeData(verifyInTransit(s.newRemoteInput(ctx, machine, command).write),
 				func(r io.Reader) error { return runProgram(ctx, r, nil, "tar", extract...) })
 			if err != nil {
 				failures = errors.Join(failures, fmt.Errorf("%s: %w", p.ID, err))

@@ -92,9 +92,9 @@ func (s *Script) readOwnCopy(ctx context.Context, machine string, current projec
 	var text strings.Builder
 	own := projectCopy{frozenRun: current.frozenRun}
 	err := s.runRemotely(ctx, machine, nil, &text, s.inDir("cat "+s.runDir+"/"+frozenSettingsFile+" 2>/dev/null || true"))
-	if i := strings.Index(text.String(), `{"Format"`); err == nil && i >= 0 { // a login script may print first
+	if err == nil && text.Len() > 0 {
 		own.frozenRun = frozenRun{}
-		if err = json.Unmarshal([]byte(text.String()[i:]), &own.frozenRun); own.Format > current.Format {
+		if err = json.Unmarshal([]byte(text.String()), &own.frozenRun); own.Format > current.Format {
 			err = fmt.Errorf("the run on %s has format %d: %w", machine, own.Format, errLaterFormat)
 		}
 	}
@@ -122,9 +122,13 @@ const unpackCommand = `rm -rf .incoming && mkdir .incoming && tar -C .incoming -
 // installProject gives a machine the project and weir.
 func (s *Script) installProject(ctx context.Context, machine string, c projectCopy) error {
 	var said strings.Builder
-	command := fmt.Sprintf("a=%s/%s named=%s; cat >$a.new && [ -s $a.new ] && tar -tf - <$a.new >/dev/null && mv $a.new $a || exit; ",
-		s.runDir, frozenProjectFile, words.ShellQuote(" "+strings.Join(c.NamedFiles, " ")+" "))
-	err := s.runRemotely(ctx, machine, c.files, &said, "umask 077; mkdir -p "+s.Dir+"/"+s.runDir+"; "+s.inDir(command+unpackCommand))
+	files, store, err := s.prepareUpload(&input{c.files.command, verifyInTransit(c.files.write)})
+	if err != nil {
+		return err
+	}
+	command := fmt.Sprintf(`f=%s/%s; a=$f named=%s; %s && mv $a.new $a || exit; `,
+		s.runDir, frozenProjectFile, words.ShellQuote(" "+strings.Join(c.NamedFiles, " ")+" "), store)
+	err = s.runRemotely(ctx, machine, files, &said, "umask 077; mkdir -p "+s.Dir+"/"+s.runDir+"; "+s.inDir(command+unpackCommand))
 	for line := range strings.Lines(said.String()) {
 		fmt.Fprintf(s.Term.Err, "cluster: %s %s", machine, maskLines(line))
 	}
@@ -201,6 +205,7 @@ func (s *Script) chooseProject(ctx context.Context, members inspection, current 
 }
 
 // Start starts every process that does not run. If a new run fails to start, nothing of it keeps running.
+// It fails if a machine does not answer, but starts the others if they suffice.
 func (s *Script) Start(ctx context.Context, p ScriptProject, isResumed bool) error {
 	project, err := s.copyProject(p)
 	if err != nil {
@@ -217,8 +222,10 @@ func (s *Script) Start(ctx context.Context, p ScriptProject, isResumed bool) err
 	}
 	processes, mustRestart := in.selectProcesses(isAnswering), false
 	members := slices.DeleteFunc(slices.Clone(in), func(p processState) bool { return p.runDir != s.runDir })
-	if err = in.findInPhases(phaseUnreachable); len(members) > 0 {
+	if len(members) > 0 {
 		project, mustRestart, err = s.chooseProject(ctx, members, project)
+	} else if lost := in.findInPhases(phaseUnreachable); lost != nil && !s.canStartWithout(in, p.Config) {
+		err = fmt.Errorf("%w\nnothing is started: the others lack a majority of the nodes, or clients.minimum clients", lost)
 	}
 	if s.settings = project.Settings; err == nil {
 		err = s.checkEnvironment(ctx, processes)
@@ -239,13 +246,33 @@ func (s *Script) Start(ctx context.Context, p ScriptProject, isResumed bool) err
 		return err
 	}
 	// A process that fails to start has exited after a second.
+	hasFailed := true
 	if err = cmp.Or(s.startProcesses(ctx, processes), awaitDelay(ctx, time.Second)); err == nil {
-		err = s.printStates(s.inspectProcesses(ctx, s.Processes))
+		in = s.inspectProcesses(ctx, s.Processes)
+		err = s.printStates(in)
+		hasFailed = in.findInPhases(phaseStopped, phaseKilled, phaseFailed) != nil || !s.canStartWithout(in, p.Config)
 	}
-	if err != nil && len(members) == 0 {
+	if err != nil && hasFailed && len(members) == 0 {
 		err = cmp.Or(s.stopProcesses(context.WithoutCancel(ctx), processes, io.Discard), err)
 	}
 	return err
+}
+
+// canStartWithout reports whether a new run can begin without the machines that do not answer.
+func (s *Script) canStartWithout(in inspection, cfg config.Config) bool {
+	cluster, err := config.LoadCluster(s.ClusterFile)
+	lost := in.selectProcesses(func(p processState) bool { return !isAnswering(p) })
+	clients := cfg.Clients.Count
+	for _, w := range cluster.Workers {
+		if slices.Contains(listIDs(lost), w.ID) {
+			for id := range w.Clients.All() {
+				if int(id) < cfg.Clients.Count { // the others arrive later
+					clients--
+				}
+			}
+		}
+	}
+	return err == nil && 2*len(selectRole(lost, nodeRole)) < len(cluster.Nodes) && clients >= cmp.Or(cfg.Clients.Minimum, cfg.Clients.Count)
 }
 
 // Resize adds a worker on a machine, or removes the named one. The run keeps its project and its settings.

@@ -150,14 +150,13 @@ func (s *slurm) Fetch(ctx context.Context, dir string, _ Stage) error {
 	if err == nil {
 		err = s.writeOrigin(dir, "project", project)
 	}
-	extract := func(r io.Reader) error { return ExtractArchive(r, dir) }
 	for _, id := range s.listProcesses() {
 		state := s.joinPath(stateFolder, id)
-		err = errors.Join(err, pipeData(func(w io.Writer) error { return WriteResults(w, id, state, "", s.IsPrivate) }, extract))
+		err = errors.Join(err, fetchArchive(func(w io.Writer) error { return WriteResults(w, id, state, "", s.IsPrivate) }, dir))
 	}
 	saved := map[string]string{}
 	return errors.Join(err, addSavedFiles(saved, projectFolder, project, s.IsPrivate),
-		pipeData(func(w io.Writer) error { return writeResultFiles(w, saved) }, extract),
+		fetchArchive(func(w io.Writer) error { return newSender(w).finish(saved, true) }, dir),
 		s.CopyLogs(ctx, filepath.Join(dir, local.FetchedFolder)))
 }
 
@@ -329,8 +328,8 @@ func (s *slurm) Scale(ctx context.Context, r Resize) error {
 	err = s.endJobs(ctx, ids)
 	for _, m := range moves {
 		if err == nil {
-			err = pipeData(func(w io.Writer) error { return HandOverClients(w, s.joinPath(stateFolder, m.From), m.Clients) },
-				func(r io.Reader) error { return ExtractArchive(r, s.joinPath(stateFolder, m.To)) })
+			err = fetchArchive(func(w io.Writer) error { return HandOverClients(w, s.joinPath(stateFolder, m.From), m.Clients) },
+				s.joinPath(stateFolder, m.To))
 		}
 	}
 	if err == nil {

@@ -97,6 +97,9 @@ func (j SlurmJob) ProbeMachine(ctx context.Context, out io.Writer, t SlurmTask) 
 
 // PlaceNodes records the job, and writes the cluster file and the keys for the addresses that ProbeMachine has printed.
 func (j SlurmJob) PlaceNodes(ctx context.Context, probes io.Reader) error {
+	if err := j.settleStartModel(); err != nil {
+		return fmt.Errorf("problem.start: %w", err)
+	}
 	if err := j.recordJob(ctx); errors.As(err, new(*Failure)) {
 		return errors.Join(err, j.sendSignal(failureSignal, err.Error()))
 	} else if err != nil {

@@ -32,18 +32,22 @@ var (
 		`(CUDA|HF|TORCH|XDG_CACHE)_HOME|HF_HUB_OFFLINE|(NCCL|GLOO)_SOCKET_IFNAME|(OMP|MKL|OPENBLAS)_NUM_THREADS)=`)
 	// sessionVariablePattern matches what Slurm, a terminal or a shell sets by itself.
 	sessionVariablePattern = regexp.MustCompile(`^(SLURM|SBATCH_|SQUEUE_|SRUN_|SSH_|XDG_|LC_|TMUX|TERM|BASH_|VIRTUAL_ENV|_|\w+_VISIBLE_DEVICES=|` +
-		`(GPU_DEVICE_ORDINAL|ENVIRONMENT|HOSTNAME|TMPDIR|PWD|OLDPWD|SHLVL|DISPLAY|PS1)=)`)
+		`(GPU_DEVICE_ORDINAL|ZE_AFFINITY_MASK|ENVIRONMENT|HOSTNAME|TMPDIR|PWD|OLDPWD|SHLVL|DISPLAY|PS1)=)`)
 )
+
+// inheritedNamesVariable lists the variables that a job had before its lines of --setup, which set the others again.
+const inheritedNamesVariable = "WEIR_INHERITED_NAMES"
 
 // takeEnvironment records the variables of this process, except those that the launch provides.
 func (r *jobRecord) takeEnvironment(own Environment) {
 	r.Env, r.OtherVariables = nil, nil
+	inherited := strings.Fields(os.Getenv(inheritedNamesVariable))
 	for _, variable := range os.Environ() {
 		switch name, _, _ := strings.Cut(variable, "="); {
 		case slices.Contains(own.Secrets, name) || slices.Contains(own.Env, variable):
 		case recordedVariablePattern.MatchString(variable):
 			r.Env = append(r.Env, variable)
-		case !sessionVariablePattern.MatchString(variable):
+		case !sessionVariablePattern.MatchString(variable) && (len(inherited) == 0 || slices.Contains(inherited, name)):
 			r.OtherVariables = append(r.OtherVariables, name)
 		}
 	}

@@ -101,6 +101,9 @@ func (j SlurmJob) writeJobScript() error {
 	for _, option := range append(options, j.SbatchOptions...) {
 		fmt.Fprintf(&lines, "#SBATCH %s\n", option)
 	}
+	if len(j.Setup) > 0 {
+		fmt.Fprintf(&lines, "export %s=\"$(compgen -e)\"\n", inheritedNamesVariable)
+	}
 	script := fmt.Sprintf(jobScript, j.Name, j.nameJob(), lines.String()+j.formatSetup(), display.ShellQuote(dir), len(j.Plan.Workers),
 		signalsFolder+"/"+haltSignal)
 	return os.WriteFile(j.joinPath(jobFile), []byte(script), 0o777)

@@ -248,10 +248,7 @@ func (s *sshBackend) Fetch(ctx context.Context, dir string, _ Stage) error {
 				command += fmt.Sprintf("=%t --project=%s", s.IsPrivate, projectFolder)
 			}
 			if err == nil {
-				err = pipeData(h.newRemoteInput(ctx, machine, command).write, func(r io.Reader) error { return ExtractArchive(r, dir) })
-			}
-			if err != nil { // half a record must not become the run's
-				err = errors.Join(err, os.RemoveAll(filepath.Join(dir, local.FetchedFolder, p.ID)))
+				err = fetchArchive(h.newRemoteInput(ctx, machine, command).write, dir)
 			}
 		}
 		if err != nil {

@@ -54,7 +54,7 @@ func ResolveMachines(ctx context.Context, args []string, nodes int) (machines []
 // writeSSHFiles stores the project, and writes the cluster file and the keys.
 func (l *Launch) writeSSHFiles(project Project) error {
 	_, err := l.saveProject(project)
-	return cmp.Or(err, os.RemoveAll(l.joinPath(keysFolder)), l.writeSSHCluster())
+	return cmp.Or(err, l.writeSSHCluster())
 }
 
 func (l *Launch) writeSSHCluster() error {

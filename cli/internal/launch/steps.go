@@ -36,10 +36,14 @@ func WriteResults(w io.Writer, id, dir, projectDir string, isPrivate bool) error
 	for _, name := range folders {
 		err = errors.Join(err, addTree(files, path.Join(local.FetchedFolder, id, name), filepath.Join(dir, name), nil))
 	}
+	s := newSender(w)
+	if err == nil && !isPrivate {
+		err = sendUnfinishedStates(s, id, dir)
+	}
 	if err != nil {
 		return err
 	}
-	return writeResultFiles(w, files)
+	return s.finish(files, true)
 }
 
 // WriteFolder archives a folder.
@@ -48,7 +52,7 @@ func WriteFolder(w io.Writer, dir string) error {
 	if err := addTree(files, "", dir, nil); err != nil {
 		return err
 	}
-	return writeArchive(w, files)
+	return newSender(w).finish(files, false)
 }
 
 // hasFinishedRecord reports whether the node of a folder has written its whole record.
@@ -86,7 +90,7 @@ func HandOverClients(w io.Writer, dir string, clients config.ClientIDs) error {
 			return err
 		}
 	}
-	return writeArchive(w, files)
+	return newSender(w).finish(files, false)
 }
 
 // writeOrigin notes where the processes have the project, so that the fetched config refers to the

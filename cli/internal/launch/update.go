@@ -17,7 +17,7 @@ import (
 
 // LoadSourceConfig returns the config with which the launch was made, whatever its file says now.
 func (l *Launch) LoadSourceConfig() (config.Config, error) {
-	if l.Nodes == 0 || l.Format < specFormat {
+	if l.Nodes == 0 || l.Format == 1 {
 		return config.Config{}, console.Usagef("%s is a sweep, a site or a launch of weir 0.5.0, and keeps its code: make a new launch", l.Name)
 	}
 	return config.LoadRun(l.joinPath(sourceConfigFile), nil)
