@@ -58,16 +58,20 @@ func (p *releasePair) collectCases(ctx context.Context) ([]runCase, error) {
 // versionTagPattern matches a comment of cases.txtar, such as "# since: 0.2.0".
 var versionTagPattern = regexp.MustCompile(`(?m)^# (since|until): (\S+)$`)
 
+// canRun reports whether the comments of a config or a program include the release.
+func (r release) canRun(text string) bool {
+	return !slices.ContainsFunc(versionTagPattern.FindAllStringSubmatch(text, -1), func(tag []string) bool {
+		return tag[1] == "since" && slices.Contains(r.laterVersions, tag[2]) || tag[1] == "until" && slices.Contains(r.earlierVersions, tag[2])
+	})
+}
+
 // handWrittenCases are those of testdata/cases.txtar that the release can run.
 func (p *releasePair) handWrittenCases() (cases []runCase, err error) {
 	for _, file := range handWrittenConfigs() {
-		if slices.ContainsFunc(versionTagPattern.FindAllStringSubmatch(string(file.Data), -1), func(tag []string) bool {
-			return tag[1] == "since" && slices.Contains(p.laterVersions, tag[2]) ||
-				tag[1] == "until" && slices.Contains(p.earlierVersions, tag[2])
-		}) {
+		text := string(file.Data)
+		if !p.canRun(text) {
 			continue
 		}
-		text := string(file.Data)
 		c := runCase{
 			name: strings.TrimSuffix(file.Name, ".yaml"), configPath: filepath.Join(p.inputsDir, file.Name),
 			needsPython: strings.Contains(text, "[python,"), slow: strings.Contains(text, "# slow\n"),
@@ -84,7 +88,7 @@ func (p *releasePair) handWrittenCases() (cases []runCase, err error) {
 
 // slowExamplePattern matches the examples that need a download or minutes. Their configs run with a
 // small trainer in their place; the examples' own tests run the real ones.
-var slowExamplePattern = regexp.MustCompile(`^examples/(cifar10|classp|fashion-mnist|gpt-shakespeare|jax|lora)/`)
+var slowExamplePattern = regexp.MustCompile(`^examples/(cifar10|classp|fashion-mnist|gpt-shakespeare|jax|lora|thin-links)/`)
 
 var stopSectionPattern = regexp.MustCompile(`(?m)^stop:.*\n( .*\n)*`)
 

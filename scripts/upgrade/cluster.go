@@ -48,6 +48,17 @@ func reservePort() (uint32, error) {
 	return 0, errors.New("no port is free")
 }
 
+// reserveAdjacentPorts returns the first of some ports in a row.
+func reserveAdjacentPorts(count uint32) (first uint32, err error) {
+	for taken := uint32(0); taken < count && err == nil; taken++ {
+		var port uint32
+		if port, err = reservePort(); port != first+taken {
+			first, taken = port, 0
+		}
+	}
+	return first, err
+}
+
 // newCluster writes the cluster file.
 func (p *releasePair) newCluster(dir string, rc runCase, nodes, workers, clients int) (*cluster, error) {
 	c := &cluster{dir: dir, runCase: rc, processes: map[string]*process{}}

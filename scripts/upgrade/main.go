@@ -18,6 +18,8 @@
 //	join     today's worker, then today's node, take over in a cluster that the release started
 //	resume   the release starts a run and today's build finishes it, with the release's digest;
 //	         also a team's service with its sites, and a site's privacy budget
+//	program  a user's shell script gives the same facts with both builds: launches, sites that come
+//	         and go, sweeps after an edit
 //	roll     a running cluster is upgraded process by process, and downgraded again
 package main
 
@@ -26,6 +28,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -72,6 +75,12 @@ func checkUpgrades(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
+	// A pattern that begins with a release spares the builds of the others.
+	if i := slices.IndexFunc(releases, func(r release) bool { return strings.HasPrefix(o.Run, r.version+"/") }); i >= 0 &&
+		!strings.Contains(regexp.MustCompile(`\(.*\)`).ReplaceAllString(o.Run, ""), "|") {
+		releases = releases[i : i+1]
+		maps.DeleteFunc(allowed, func(name string, _ []string) bool { return !strings.HasPrefix(name, releases[0].version+"/") })
+	}
 	work := o.Keep
 	if work == "" {
 		if work, err = os.MkdirTemp(findTempDir(), "upgrade"); err != nil {
@@ -109,7 +118,7 @@ func checkUpgrades(ctx context.Context, o options) error {
 
 // The shares of the checks that the short form runs, as 1 in this many.
 const (
-	olderSampleDivisor  = 16 // of an older release's checks
+	olderSampleDivisor  = 32 // of an older release's checks
 	schemaSampleDivisor = 4  // of the newest release's resumed and joined runs for single keys
 )
 
@@ -166,10 +175,11 @@ func collectChecks(ctx context.Context, o options, releases []release, work stri
 		if err != nil {
 			return nil, fmt.Errorf("listing the configs of release %s: %w", r.version, err)
 		}
-		for _, c := range slices.Concat(p.apiChecks(), p.releaseTestChecks(), p.resumeChecks(), p.outputChecks(), p.caseChecks(cases)) {
+		for _, c := range slices.Concat(p.apiChecks(), p.releaseTestChecks(), p.resumeChecks(), p.outputChecks(), p.programChecks(),
+			p.caseChecks(cases)) {
 			c.name = r.version + "/" + c.name
 			isEssential := strings.Contains(c.name, "/api/") || strings.Contains(c.name, "/output-kinds") ||
-				strings.Contains(c.name, "/"+nearbyCasePrefix)
+				strings.Contains(c.name, "/"+nearbyCasePrefix) || strings.Contains(c.name, "/program/")
 			c.slow = c.slow || len(r.laterVersions) > 0 && !isEssential && !isSampled(c.name, o.Seed, olderSampleDivisor) ||
 				schemaCheckPattern.MatchString(c.name) && !isSampled(c.name, o.Seed, schemaSampleDivisor)
 			if c.needsPython && python == "" {

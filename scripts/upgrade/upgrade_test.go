@@ -142,7 +142,7 @@ func TestGoAPIFollowsSignatures(t *testing.T) {
 
 func TestSampleFollowsItsSeed(t *testing.T) {
 	sample := func(seed uint64) (names []string) {
-		for i := range 1000 {
+		for i := range 10_000 {
 			if name := fmt.Sprint("0.1.0/new/", i); isSampled(name, seed, olderSampleDivisor) {
 				names = append(names, name)
 			}
@@ -150,8 +150,8 @@ func TestSampleFollowsItsSeed(t *testing.T) {
 		return names
 	}
 	first := sample(1)
-	if want := 1000 / olderSampleDivisor; len(first) < want*3/4 || len(first) > want*5/4 {
-		t.Errorf("%d of 1000 checks, want about %d", len(first), want)
+	if want := 10_000 / olderSampleDivisor; len(first) < want*3/4 || len(first) > want*5/4 {
+		t.Errorf("%d of 10,000 checks, want about %d", len(first), want)
 	}
 	if !slices.Equal(first, sample(1)) || slices.Equal(first, sample(2)) {
 		t.Error("the sample does not follow from the seed")
