@@ -7,6 +7,7 @@ import os
 import sys
 
 _LIBRARY_FOLDER = os.path.dirname(os.__file__) + os.sep
+_FOREIGN = ("weir", "sitecustomize", "usercustomize")  # no project's own, wherever they lie
 
 
 class ModuleList:
@@ -24,7 +25,7 @@ class ModuleList:
             return
         modules = sys.modules.copy()
         self._count = len(modules)
-        paths = {_find_path(m) for name, m in modules.items() if name.split(".")[0] != "weir"}
+        paths = {_find_path(m) for name, m in modules.items() if name.split(".")[0] not in _FOREIGN}
         new = paths - self._reported - {""}
         self._reported |= new
         # A sandbox may hide the file. weir then counts every module that the program could load.
