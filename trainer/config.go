@@ -110,6 +110,14 @@ func (c *Config) environment(number int) []string {
 	return append(env, c.Env...)
 }
 
+// labelOutput returns Print for one process. The lines of several clients' own processes get their numbers.
+func (c *Config) labelOutput(number int) func(string) {
+	if !c.Isolate || c.Processes < 2 {
+		return c.Print
+	}
+	return func(line string) { c.Print(fmt.Sprintf("[client %d] %s", number, line)) }
+}
+
 // positionOf returns the index of a process among those on this machine.
 func (c *Config) positionOf(number int) int {
 	if i := slices.Index(c.Hosted, uint32(number)); c.Isolate && i >= 0 {

@@ -1,6 +1,7 @@
 package trainer
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"os"
@@ -12,6 +13,13 @@ import (
 const maxRetainedStateBytes = 256
 
 const keptFolderSuffix = ".kept"
+
+// OwnFolderSuffix ends the name of the folder for the files that a client's program writes for its user.
+const OwnFolderSuffix = ".files"
+
+// OwnFoldersVariable names another parent of those folders. weir up sets it, since it removes the
+// folders of its workers.
+const OwnFoldersVariable = "WEIR_FOLDERS"
 
 // keptFiles manages the folders in which isolated clients keep what is too large for a client's
 // state, such as an optimiser's shards. A program writes and removes the files itself. Its state
@@ -51,6 +59,14 @@ func (k *keptFiles) clientFolder(client int) string {
 		return ""
 	}
 	return filepath.Join(k.parent, fmt.Sprint(client, keptFolderSuffix))
+}
+
+// ownFolder returns the folder for a client's checkpoints and results, which weir never removes.
+func (k *keptFiles) ownFolder(client int) string {
+	if k.parent == "" {
+		return ""
+	}
+	return filepath.Join(cmp.Or(os.Getenv(OwnFoldersVariable), k.parent), fmt.Sprint(client, OwnFolderSuffix))
 }
 
 // RemoveKeptFiles removes the clients' folders beside the given logs, for a run that cannot continue.

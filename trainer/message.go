@@ -51,12 +51,14 @@ type response struct {
 	Own      int                `json:"own"` // the client's size, if the description has sized_later
 	ESS      float64            `json:"ess"`
 	Seconds  float64            `json:"seconds"` // training time, with local.overlap
+	Step     int                `json:"step"`    // with failed: the steps that the process has taken
 	Last     bool               `json:"last"`    // the program has no steps left for this client
 	State    int64              `json:"state"`   // length of the client state that follows the message
 	Metrics  map[string]float64 `json:"metrics"`
 	Warning  string             `json:"warning"`  // a warning to show to the user
 	Warnings []string           `json:"warnings"` // the same, in the last response of a program
 	reportedError
+	IsExplainedInLog bool `json:"see_log"` // the program has printed its error, and has no traceback
 
 	// With privacy.kind: sample, the steps that followed the plan, and the size of the data set.
 	NoisySteps int `json:"noisy_steps"`

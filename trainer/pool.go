@@ -235,6 +235,7 @@ func (p *pool) deliverResponse(s *session, a *response) {
 	if slot.pendingOp == "work" {
 		p.updateMedianRoundTime(time.Since(slot.startedAt))
 	}
+	s.progress.recordResponse(a)
 	a.wait = s.timer.recordAnswer(slot)
 	slot.pendingOp = ""
 	if slot.abandoned {

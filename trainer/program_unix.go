@@ -81,7 +81,7 @@ func (p *program) startChild(c *Config, number int, socket *os.File, env []strin
 	p.cmd.ExtraFiles = []*os.File{socket, p.memory.File} // descriptors 3 and 4
 	if c.Print != nil {
 		var out *os.File
-		if out, p.waitForOutput, err = p.log.teeOutput(c.Print); err != nil {
+		if out, p.waitForOutput, err = p.log.teeOutput(c.labelOutput(number)); err != nil {
 			return err
 		}
 		defer out.Close()

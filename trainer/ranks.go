@@ -27,7 +27,8 @@ func (p *pool) rankEnvironment(number int) []string {
 	host, _ := os.Hostname() // without a name, every rank counts as remote
 	env := []string{
 		"WEIR_HOST=" + host, "WEIR_HOST_RANK=" + os.Getenv("RANK"), "WEIR_KEEP=" + p.kept.clientFolder(number),
-		"WEIR_SOCKET=", "WEIR_WELCOME=", // hides those of a weir that has started this one
+		"WEIR_FOLDER=" + p.kept.ownFolder(number),
+		"WEIR_SOCKET=", "WEIR_WELCOME=", OwnFoldersVariable + "=", // hides those of a weir that has started this one
 	}
 	m := p.welcome(number)
 	m.Start = nil // it lists every tensor of a file

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"weir/internal/semantics"
 )
 
 // slotsPerProcess is the number of vectors per process: one in use, and one for the next request.
@@ -48,6 +50,8 @@ type session struct {
 	slotCount                int // the number of slots that have memory
 
 	wantsStatistics bool // the updates to aggregate include statistics
+
+	progress scriptProgress
 
 	hasFinalModel atomic.Bool // the process is not restarted after its exit
 
@@ -263,6 +267,7 @@ func (s *session) handshake(in *bufio.Reader) error {
 	if err := s.allocateSlots(d.Dim * d.Float / 8); err != nil {
 		return err
 	}
+	s.progress.startsOver = d.StartsOver && semantics.Has(s.pool.run.Rules.Number(), semantics.CrashLoopsEnd)
 	s.pool.markReady(s)
 	return nil
 }
@@ -346,6 +351,9 @@ func (s *session) dispatchResponses(in *bufio.Reader) error {
 			if _, err := io.ReadFull(in, a.state); err != nil {
 				return err
 			}
+		}
+		if a.IsExplainedInLog && s.log != nil {
+			a.Traceback = s.log.tail()
 		}
 		for _, warning := range append(a.Warnings, a.Warning) {
 			if warning != "" {

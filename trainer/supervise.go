@@ -18,6 +18,7 @@ const baseRestartDelay = 100 * time.Millisecond
 func (p *pool) superviseProcess(number int) {
 	runtime.LockOSThread() // see childproc.Start
 	defer runtime.UnlockOSThread()
+	var loop crashLoop
 	for failures := 0; ; {
 		s, exitErr := p.runProcess(number)
 		if s != nil && s.hasFinalModel.Load() {
@@ -25,6 +26,9 @@ func (p *pool) superviseProcess(number int) {
 		}
 		if s != nil && s.ready {
 			failures = 0
+			if err := loop.record(s.progress, exitErr, number, p.run.IsUnlimited); err != nil {
+				p.shutDown(err)
+			}
 		} else {
 			failures++
 		}

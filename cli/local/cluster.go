@@ -18,6 +18,7 @@ import (
 	"weir/internal/json"
 	"weir/internal/supervise"
 	"weir/record"
+	"weir/trainer"
 	"weir/worker"
 )
 
@@ -75,6 +76,11 @@ func (c *Cluster) Run(ctx context.Context, o Observer) error {
 			return err
 		}
 	}
+	folders, err := filepath.Abs(filepath.Join(c.Dir, "trainers"))
+	if err != nil {
+		return err
+	}
+	c.supervisor.Env = []string{trainer.OwnFoldersVariable + "=" + folders}
 	c.supervisor.OnEvent = (&notifier{runDir: c.Dir, notify: o.Notice}).handleEvent
 	group, ctx := errgroup.WithContext(ctx)
 	workers, stopWorkers := context.WithCancel(ctx)

@@ -25,6 +25,9 @@ type Group struct {
 	// OnEvent, if set, receives the events of all processes. It may be called concurrently.
 	OnEvent func(name string, e Event)
 
+	// Env has variables, as NAME=VALUE, that the processes get besides those of this one.
+	Env []string
+
 	executable string
 	logDir     string
 
@@ -86,7 +89,7 @@ func (g *Group) runOnce(ctx context.Context, name string, nice int, args []strin
 	defer log.Close()
 	out.log, out.onDiskFull = log, func() { onEvent(Event{Kind: DiskFull}) }
 	child := exec.CommandContext(ctx, g.executable, args...)
-	child.Stdout, child.Stderr = out, out
+	child.Stdout, child.Stderr, child.Env = out, out, append(child.Environ(), g.Env...)
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
 	child.WaitDelay = stopTimeout
 	monitor, err := NewMonitor(child, onEvent)

@@ -85,9 +85,10 @@ func HandOverClients(w io.Writer, dir string, clients config.ClientIDs) error {
 		}
 	}
 	for id := range clients.All() { // what a script keeps besides client.state
-		name := fmt.Sprintf("trainers/%d.kept", id)
-		if err := addTree(files, name, filepath.Join(dir, name), nil); err != nil {
-			return err
+		for _, name := range []string{fmt.Sprintf("trainers/%d.kept", id), fmt.Sprintf("trainers/%d.files", id)} {
+			if err := addTree(files, name, filepath.Join(dir, name), nil); err != nil {
+				return err
+			}
 		}
 	}
 	return newSender(w).finish(files, false)
