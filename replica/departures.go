@@ -33,6 +33,14 @@ func (j *Journal) recordDeparture(c *ledger.Command) {
 	}
 }
 
+// readmitFinishedScripts makes a run wait for the clients whose scripts had ended it.
+func (j *Journal) readmitFinishedScripts(now int64) {
+	for client := range j.Exhausted {
+		setEntry(&j.Standings.StoppedAt, client, now)
+	}
+	j.Exhausted = nil
+}
+
 // keepAbsent returns the clients that have not departed.
 func (d Departures) keepAbsent(clients []uint32) []uint32 {
 	if len(d) == 0 {

@@ -132,6 +132,9 @@ func (s *State[T]) applyResume(e *Effect, resolved []byte) error {
 		s.Journal.Standings.readmitAll(s.Time)
 		resume = s.Ledger.ResumeAfterFailure
 	}
+	if s.Ledger.Stopped() == ledger.StoppedByScripts && semantics.Has(s.Ledger.Rules(), semantics.ExtendedScripts) {
+		s.Journal.readmitFinishedScripts(s.Time)
+	}
 	s.Journal.Target = nil
 	d := resume(withTargetDirection(s.config, s.ledgerConfig.Stop, s.Problem), s.Time)
 	s.Aim()

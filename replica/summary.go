@@ -152,8 +152,9 @@ func (r *Run[T]) declaredMetrics() (names []string) {
 func (r *Run[T]) unknownMetricWarning() string {
 	for _, name := range []string{r.config.Stop.Target.Metric, r.config.Checkpoint.Best} {
 		if r.Problem != nil && r.Problem.OpenMetrics && name != "" && r.Journal.Metrics[name] == nil {
+			reported := slices.DeleteFunc(r.declaredMetrics(), func(name string) bool { return r.Journal.Metrics[name] == nil })
 			return fmt.Sprintf("the config names the metric %s, which no evaluation reported: the run has %s", name,
-				cmp.Or(strings.Join(r.declaredMetrics(), ", "), "none"))
+				cmp.Or(strings.Join(reported, ", "), "none"))
 		}
 	}
 	return ""

@@ -94,6 +94,8 @@ func runProblem[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 		err = r.startRun()
 	} else if opt.ReadmitsClients {
 		err = r.readmitClients()
+	} else if opt.ExtendsScripts {
+		err = r.readmitFinishedScripts()
 	}
 	if err == nil {
 		err = r.runEventLoop(ctx)

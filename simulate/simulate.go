@@ -37,6 +37,8 @@ type Options struct {
 	Resume bool
 	// ReadmitsClients gives the clients that had failed another try, for a run that resumes after an error.
 	ReadmitsClients bool
+	// ExtendsScripts lets scripts train again that had finished, for a run that they had ended.
+	ExtendsScripts bool
 	// Draw is the index of a repeated trial; 0 is the original run. Trials use different random
 	// seeds, but share the problem, its data and the initial model.
 	Draw uint64

@@ -59,6 +59,11 @@ func (f *folderInfo) recordRun(dir, run string, rules ledger.Rules, configYAML s
 	if f.Run == run && f.Rules != nil && *f.Rules == rules && f.Config == configYAML && f.Stopped == "" {
 		return nil
 	}
+	if f.Config != configYAML {
+		if err := f.forgetFinishedScripts(dir); err != nil {
+			return err
+		}
+	}
 	f.Run, f.Rules, f.Config, f.Stopped = run, &rules, configYAML, ""
 	return f.write(dir)
 }

@@ -99,6 +99,9 @@ func hasClientFiles(dir string) bool {
 // ForgetEnd makes the next worker of a folder wait for its leader, although the run had ended.
 func ForgetEnd(dir string) error {
 	if folder := readFolderInfo(dir); folder.Stopped != "" {
+		if err := folder.forgetFinishedScripts(dir); err != nil {
+			return err
+		}
 		return folder.recordEnd(dir, "")
 	}
 	return nil

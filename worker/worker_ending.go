@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +12,8 @@ import (
 	"go.uber.org/zap"
 
 	"weir/client"
+	"weir/internal/semantics"
+	"weir/ledger"
 	"weir/privacy/budget"
 	"weir/problem"
 	"weir/record"
@@ -35,12 +38,24 @@ func finishedClientPath(dir string, client uint32) string {
 	return filepath.Join(dir, fmt.Sprintf("client-%d.finished", client))
 }
 
-// markFinished makes a client leave the run for good, also after a restart of the worker.
+// markFinished makes a client leave the run, also after a restart of the worker.
 func (w *worker[T]) markFinished(c *hostedClient[T]) {
 	w.Log.Info("a client's script has reached its last step", zap.Uint32("client", c.id))
 	if err := os.WriteFile(finishedClientPath(w.Dir, c.id), nil, 0o666); err != nil {
 		w.Log.Warn("a restarted worker would train this client again", zap.Uint32("client", c.id), zap.Error(err))
 	}
+}
+
+// forgetFinishedScripts lets the scripts train again, if they have ended the run that is now extended.
+func (f *folderInfo) forgetFinishedScripts(dir string) error {
+	if f.Stopped != ledger.StoppedByScripts || f.Rules == nil || !semantics.Has(*f.Rules, semantics.ExtendedScripts) {
+		return nil
+	}
+	names, err := fs.Glob(os.DirFS(dir), "client-*.finished")
+	for _, name := range names {
+		err = errors.Join(err, os.Remove(filepath.Join(dir, name)))
+	}
+	return err
 }
 
 // runRound trains a round, unless the client's script has finished.

@@ -9,6 +9,7 @@ import (
 
 	"weir/config"
 	"weir/internal/atomicfile"
+	"weir/ledger"
 	"weir/record"
 	"weir/worker"
 )
@@ -35,7 +36,7 @@ func (c *Cluster) processFolders() (folders []string) {
 // saveCheckpoint keeps the state that the run needs to resume with later stop conditions, unless it
 // is secret or exceeds MaxKeptCheckpointBytes.
 func (c *Cluster) saveCheckpoint() error {
-	if by, err := record.StoppedBy(c.Dir); err != nil || !config.IsStopCondition(by) {
+	if by, err := record.StoppedBy(c.Dir); err != nil || !config.IsStopCondition(by) && by != ledger.StoppedByScripts {
 		return err
 	}
 	checkpoint := filepath.Join(c.Dir, CheckpointFolder)

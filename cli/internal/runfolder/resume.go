@@ -13,6 +13,7 @@ import (
 	"weir/cli/local"
 	"weir/config"
 	"weir/internal/dirlock"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/record"
 )
@@ -117,8 +118,11 @@ func checkResumable(dir string, stop config.Stop, sets []string) error {
 	switch {
 	case by == ledger.StoppedAfterEvaluation:
 		next = "to train, start a new run without evaluate.only"
-	case by == "diverged" || by == ledger.StoppedByBudget || by == ledger.StoppedByScripts ||
-		record.OnCluster(dir) && by != "" && !config.IsStopCondition(by):
+	case by == ledger.StoppedByScripts:
+		if next = adviseAfterScripts(dir, stop, s.Versions); next == "" {
+			return nil
+		}
+	case by == "diverged" || by == ledger.StoppedByBudget || record.OnCluster(dir) && by != "" && !config.IsStopCondition(by):
 		next = "start a new run from " + filepath.Join(dir, record.ConfigFile)
 	case stop.Versions > 0 && uint64(stop.Versions) <= s.Versions:
 		next = fmt.Sprintf("go on to a later one, such as --set stop.versions=%d", 2*s.Versions)
@@ -134,6 +138,22 @@ func checkResumable(dir string, stop config.Stop, sets []string) error {
 		return nil
 	}
 	return console.Usagef("--resume %s: %s; %s", dir, state, next)
+}
+
+// adviseAfterScripts returns how to train a run for longer that its scripts have ended, or "" if it
+// resumes with these stop conditions. Only a changed condition tells an extension from a repeated command.
+func adviseAfterScripts(dir string, stop config.Stop, versions uint64) string {
+	path := filepath.Join(dir, record.ConfigFile)
+	stored, _ := config.ReadFile(path) // the caller has loaded it
+	before, err := config.StopOf(stored)
+	switch {
+	case err != nil || record.OnCluster(dir) && !semantics.Has(config.RulesOf(stored), semantics.ExtendedScripts):
+		return fmt.Sprintf("start a new run from %s, with --set problem.start=%s", path, filepath.Join(dir, record.ResultFiles[0]))
+	case stop == before || stop.Versions > 0 && uint64(stop.Versions) <= versions:
+		return fmt.Sprintf("to train for longer, lengthen the scripts, and set a new limit, such as --set stop.versions=%d",
+			10*max(100, versions, uint64(before.Versions)))
+	}
+	return ""
 }
 
 // CheckResumeOverrides rejects overrides other than stop conditions.

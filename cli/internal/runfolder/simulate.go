@@ -17,6 +17,7 @@ import (
 	"weir/internal/semantics"
 	"weir/internal/sourcecode"
 	"weir/internal/supervise"
+	"weir/ledger"
 	"weir/record"
 	"weir/report"
 	"weir/simulate"
@@ -43,6 +44,7 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	opt.Checkpoint, opt.Resume = j.checkpointPath(), j.resumed
 	if s, _, err := record.ReadSummary(j.Dir); err == nil {
 		opt.ReadmitsClients = s.StoppedBy == "error" && semantics.Has(j.Config.Rules(), semantics.ResumedFailures)
+		opt.ExtendsScripts = s.StoppedBy == ledger.StoppedByScripts
 	}
 	notify := func(line string) { opt.Warn(errors.New(line)) }
 	if code := measureCode(ctx, j.Dir, j.resumed, j.Config, j.CallerCode); j.resumed {
