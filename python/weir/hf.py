@@ -16,6 +16,7 @@ from weir._protocol import semantics
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script import validation, validation040
 from weir._script.callbacks import add_default_evaluation, choose_validation, should_finish
+from weir._script.shared_files import claim_folder
 from weir._torch.parallel import DEEPSPEED, SUPPORTED
 from weir.cycle import Cycle
 from weir.joined import Joined, size
@@ -30,6 +31,9 @@ class Callback(transformers.TrainerCallback):
 
     With `keep=[]`, which is the default under torchrun, accelerate and srun, the optimiser, the
     scheduler, the GradScaler, the step and the data position survive restarts.
+
+    With `follow_budget=True` the trainer's scheduler follows the run's budget, `stop.steps`, and
+    training continues beyond the trainer's epochs or `max_steps` until the run ends.
     """
 
     def __init__(self, run: Joined, *, finish: bool | None = None, **options: Any) -> None:
@@ -47,7 +51,22 @@ class Callback(transformers.TrainerCallback):
         self._options = options
         self._trainer: Any = None
         self._progress: _Progress | None = None
+        self._follows_budget = options.get("follow_budget") not in (None, False)
         self._reset_loss()
+
+    def on_init_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        """Lifts the limit of epochs for `follow_budget`, before `train` computes it.
+
+        Args:
+            args: The `TrainingArguments`.
+            state: The `TrainerState`.
+            control: The trainer's control flags.
+            **_: Further arguments, which are ignored.
+
+        """
+        if self._follows_budget and not self._run._is_standalone:
+            trainer = _trainer()
+            trainer.set_initial_training_values = _EndlessEpochs(trainer)
 
     def on_train_begin(
         self,
@@ -73,8 +92,12 @@ class Callback(transformers.TrainerCallback):
             **_: Further arguments, which are ignored.
 
         """
+        if self._run._is_standalone:
+            return
         _require_data_parallelism(args)
         self._run._job.expect_ranks(args.world_size)
+        if state.global_step:  # it has resumed from a checkpoint
+            self.on_save(args, state, control)
         inner = getattr(optimizer, "optimizer", optimizer)  # accelerate wraps it
         if (trainer := _trainer()) is not self._trainer:
             self._trainer = trainer
@@ -91,14 +114,22 @@ class Callback(transformers.TrainerCallback):
                 *([scaler] if scaler else []),
                 *keep,
             ]
+        if self._follows_budget:
+            state.num_train_epochs = _count_own_epochs(trainer)
+        if options.get("follow_budget") is True:
+            options["follow_budget"] = {trainer.lr_scheduler: state.max_steps}
         options.setdefault("tokenizer", getattr(trainer, "processing_class", None))
         if evaluate := options.get("evaluate"):
             options["evaluate"] = lambda: _select_metrics(evaluate(), options.get("metrics"))
         has_data = trainer.eval_dataset is not None
+        runs_log = self._run._rules in semantics.LOGGED_METRICS
+        has_evaluator = runs_log and getattr(trainer, "evaluator", None) is not None
         run_validation = choose_validation(
-            self._run, validation.validate_transformers, validation040.validate_transformers
+            self._run,
+            partial(validation.validate_transformers, runs_log=runs_log),
+            validation040.validate_transformers,
         )
-        validate = partial(run_validation, trainer) if has_data else None
+        validate = partial(run_validation, trainer) if has_data or has_evaluator else None
         add_default_evaluation(self._run, options, validate)
         if self._run._rules in semantics.UNLOADED_CHECKPOINTS:
             # The checkpoint would replace the steps that the round has yet to send.
@@ -147,6 +178,8 @@ class Callback(transformers.TrainerCallback):
 
         """
         self._reset_loss()
+        if self._follows_budget and not self._run._is_standalone:
+            state.max_steps = max(state.max_steps, state.global_step + 2)  # never the last step
 
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         """Ends an iteration, and stops training when the run has finished.
@@ -158,12 +191,27 @@ class Callback(transformers.TrainerCallback):
             **_: Further arguments, which are ignored.
 
         """
+        if self._run._is_standalone:
+            return
         if self._progress is not None:
             self._progress.end_step(control)
         self._run.step()
         if control.should_training_stop and self._should_finish():
             self._run._finish_training()  # before the trainer's last evaluation and checkpoint
         control.should_training_stop |= self._run._ending.is_over
+
+    def on_save(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        """Warns if another client saves its checkpoints into the same folder.
+
+        Args:
+            args: The `TrainingArguments`.
+            state: The `TrainerState`.
+            control: The trainer's control flags.
+            **_: Further arguments, which are ignored.
+
+        """
+        if self._run.clients > 1 and state.is_world_process_zero:
+            claim_folder(args.output_dir, "output_dir")
 
     def on_train_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         """Leaves the final global model in the trainer.
@@ -175,6 +223,8 @@ class Callback(transformers.TrainerCallback):
             **_: Further arguments, which are ignored.
 
         """
+        if self._run._is_standalone:
+            return
         is_unloaded = vars(self._trainer).pop("_load_best_model", None) is not None
         is_last_stage = self._run._ending.is_over or self._should_finish()
         has_best = args.load_best_model_at_end and state.best_model_checkpoint
@@ -227,6 +277,33 @@ def _add_loss_modules(model: torch.nn.Module, loss: Any) -> torch.nn.Module:
     together._parameters.update(model._parameters)
     together._modules.update(model._modules, loss=select_own(loss))
     return together
+
+
+class _EndlessEpochs:
+    """Takes the place of the method that computes a trainer's length, and changes only its epochs.
+
+    The number of steps stays, since the trainer builds its scheduler from it.
+    """
+
+    def __init__(self, trainer: transformers.Trainer) -> None:
+        if not hasattr(trainer, "set_initial_training_values"):
+            raise UnsupportedError("follow_budget needs transformers 4.50 or later")
+        self._compute_length = trainer.set_initial_training_values
+        self.own_epochs = 0
+
+    def __call__(self, *args: Any, **named: Any) -> tuple[Any, ...]:
+        self.own_epochs, *rest = self._compute_length(*args, **named)
+        return sys.maxsize, *rest
+
+
+def _count_own_epochs(trainer: transformers.Trainer) -> int:
+    endless = vars(trainer).get("set_initial_training_values")
+    if not isinstance(endless, _EndlessEpochs):
+        raise UnsupportedError(
+            "follow_budget needs the callback from the start: pass it to the trainer's "
+            "constructor, in callbacks=[...], and not to add_callback"
+        )
+    return endless.own_epochs
 
 
 class _Progress:

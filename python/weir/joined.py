@@ -2,13 +2,23 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, NoReturn
 
 from weir._protocol import semantics
+from weir._protocol.budget import read_budget
 from weir._protocol.connection import Connection, check_round_metrics
-from weir._protocol.launch import MEMORY, Launch, open_channels, read_welcome, start_process
+from weir._protocol.launch import (
+    MEMORY,
+    Launch,
+    is_in_run,
+    open_channels,
+    read_welcome,
+    start_process,
+)
 from weir._protocol.notices import UnsupportedError, warn
 from weir._protocol.unread_keys import UnreadKeys
 from weir._protocol.wire import Wire
@@ -26,19 +36,27 @@ if TYPE_CHECKING:  # it imports torch
 Metrics = Mapping[str, float | None]
 
 
-def join() -> Joined:
+def join(*, standalone: bool = False) -> Joined:
     """Joins the run that started this script, as one of its clients.
 
     Under torchrun, accelerate or srun every rank calls this function, best before
     `init_process_group`. All ranks of the job are one client.
 
-    If weir did not start the script, this function prints usage instructions and exits.
+    Args:
+        standalone: Whether the script also runs without weir. It is then client 0 of 1 with the
+            seed 1, `args` and `local` are empty, and `attach` and the callbacks change nothing.
+            Otherwise a script that weir did not start prints usage instructions and exits.
 
     Returns:
         The handle with which the script attaches its model.
 
     """
-    launch = start_process("problem: {{kind: program, command: [python, {script}], isolate: true}}")
+    if standalone and not is_in_run():
+        return _Standalone()
+    launch = start_process(
+        "problem: {{kind: program, command: [python, {script}], isolate: true}}",
+        "\n\nTo run it without weir too, write weir.join(standalone=True).",
+    )
     wire, memory = open_channels(launch) if launch.rank == 0 else (None, -1)
     return Joined(wire, memory, launch)
 
@@ -56,6 +74,7 @@ class Joined:
     """`problem.args` of the config."""
     local: Mapping[str, Any]
     """The config's `local` section: `steps`, `lr` (the current scheduled learning rate), ..."""
+    _is_standalone = False
 
     def __init__(
         self, wire: Wire | None, memory: int = MEMORY, launch: Launch | None = None
@@ -88,6 +107,8 @@ class Joined:
         self.local = self._local = message.get("local") or {}
         self._rules = semantics.read_rules(message)
         self._is_unlimited = bool(message.get("unlimited"))
+        self._budget = read_budget(message)
+        self._follows_budget = False
         self._start_tensors = message.get("start")
         self._noise = NoiseGuard(message["kind"])
         self._report = RoundReport(self._rules)
@@ -110,6 +131,30 @@ class Joined:
     def over(self, is_over: bool) -> None:
         self._ending.is_over = is_over
 
+    @property
+    def progress(self) -> float | None:
+        """The share of the run's budget that is spent before the next step, from 0 to 1.
+
+        The budget is `stop.steps`, the optimiser steps of all clients together. Without it the
+        value is None.
+        """
+        if self._rounds is None:
+            return None if self._budget is None else 0.0
+        return self._rounds.progress.share
+
+    @property
+    def folder(self) -> Path:
+        """A folder for this client's own files, such as checkpoints, which survives restarts.
+
+        It is `trainers/N.files` in the run's folder, or on a cluster in the worker's.
+        Without weir it is `output`.
+        """
+        name = "output" if self._is_standalone else os.environ.get("WEIR_FOLDER")
+        if not name:
+            raise UnsupportedError("run.folder needs the program weir 0.7.0 or later")
+        os.makedirs(name, exist_ok=True)
+        return Path(name)
+
     def attach(
         self,
         model: Any,
@@ -123,6 +168,7 @@ class Joined:
         keep: Sequence[Any] | None = None,
         apply_schedule: bool | None = None,
         tokenizer: Any = None,
+        follow_budget: Mapping[Any, int] | None = None,
     ) -> None:
         """Loads the global model into a torch model, now and after every `every` steps.
 
@@ -134,7 +180,7 @@ class Joined:
         follows the step that ends an iteration.
 
         A script that replaces its model calls `attach` again. The round then continues with the new
-        model, and all options except `evaluate` and `keep` are ignored.
+        model, and all options except `evaluate`, `keep` and `follow_budget` are ignored.
 
         In a job of several ranks, every rank attaches its DDP or FSDP2 model. Losses and metrics
         are averaged over the ranks, and `samples` is the size of the whole client.
@@ -162,6 +208,10 @@ class Joined:
                 default it does, unless the script sets them from `run.local["lr"]`.
             tokenizer: A tokenizer or processor, to be exported with a model that has
                 `save_pretrained`.
+            follow_budget: Torch schedulers, each with the number of steps of its whole schedule,
+                as in `{scheduler: 1000}`. Before each step, weir moves a scheduler to `progress`
+                times that number. The config needs `stop.steps`, and the script trains until
+                `over`. The callbacks take True, and then train beyond the trainer's own length.
 
         """
         from weir._script.optimizers import unwrap_optimizer
@@ -171,6 +221,7 @@ class Joined:
         optimizers = [unwrap_optimizer(o) for o in given]
         if self._rounds is not None:
             self._attach_again(self._rounds, model, optimizers, evaluate, keep)
+            self._follow_budget(self._rounds, follow_budget)
             return
         self._check_options(every, samples)
         self._job.join_ranks(model, self._rules)
@@ -197,6 +248,9 @@ class Joined:
             apply_schedule=apply_schedule,
             optimizers=optimizers,
             keep=keep,
+            budget=self._budget,
+            has_start=bool(self._start_tensors),
+            has_other_clients=self.clients > 1,
         )
         self._rounds = rounds = Rounds(
             options,
@@ -208,12 +262,15 @@ class Joined:
             self._noise,
             self._unread,
         )
+        self._follow_budget(rounds, follow_budget)
         self._exit_handler.watch_rounds(rounds, self._rules, is_unlimited=self._is_unlimited)
         if not every:
             self._unread.mark_used("round.steps")
         if apply_schedule is not False:
             self._unread.mark_used("round.lr")
-        self._send_description(size, is_sized_later=count_samples is not None)
+        self._send_description(
+            size, is_sized_later=count_samples is not None, keeps=keep is not None
+        )
         self.local = rounds.schedule.local
         rounds.start()
 
@@ -225,6 +282,11 @@ class Joined:
         finished, or at its stop condition.
         """
         self._ending.is_inferred = False
+        if self._follows_budget and not self._ending.is_over:
+            warn(
+                f"follow_budget: client {self.client} has finished before the run, and so idles "
+                "while the others spend the budget: train until run.over"
+            )
         self._end_part()
 
     def step(self) -> None:
@@ -273,8 +335,25 @@ class Joined:
             raise ValueError("the round length is not set: set local.steps in the config, or every")
         if every and self._local.get("overlap"):
             raise UnsupportedError("local.overlap needs the round length of the config: omit every")
+        if every and self._local.get("shorten_slow_rounds"):
+            raise UnsupportedError(
+                "local.shorten_slow_rounds needs the round length of the config: omit every"
+            )
 
-    def _send_description(self, size: int | None, *, is_sized_later: bool) -> None:
+    def _follow_budget(self, rounds: Rounds, lengths: Any) -> None:
+        from weir._script.schedulers import check_lengths
+
+        if lengths is None or lengths is False:
+            return
+        if self._budget is None:
+            raise UnsupportedError(
+                "follow_budget needs a budget: set stop.steps in the config to the optimiser "
+                "steps of all clients together"
+            )
+        self._follows_budget = True
+        rounds.progress.follow(check_lengths(lengths))
+
+    def _send_description(self, size: int | None, *, is_sized_later: bool, keeps: bool) -> None:
         evaluator = self._evaluator
         own: dict[str, Any] = {"unweighted": True} if size is None else {"own": size}
         self._connection.send_description(
@@ -284,6 +363,7 @@ class Joined:
             validates=bool(evaluator.evaluate) or not self._has_open_metrics,
             overlaps=True,
             finishes=True,
+            starts_over=not keeps,
             **({"open_metrics": True} if self._has_open_metrics else {}),
             **({"sized_later": True} if is_sized_later else own),
             **evaluator.module.describe(),
@@ -329,6 +409,52 @@ class Joined:
         if self._rounds is None:
             raise UnsupportedError("finish was called before attach")
         self._rounds.finish_training()
+
+
+class _Standalone(Joined):
+    """The run of a script that weir has not started. Its length is that of `follow_budget`."""
+
+    _is_standalone = True
+
+    def __init__(self) -> None:
+        self.client, self.clients, self.seed = 0, 1, 1
+        self.args, self.local = {}, {}
+        self._ending = Ending()
+        self._lengths: dict[Any, int] = {}
+        print("weir: no run has started this script: it trains alone", file=sys.stderr)
+
+    @property
+    def over(self) -> bool:
+        return self._ending.is_over or self.progress == 1
+
+    @over.setter
+    def over(self, is_over: bool) -> None:
+        self._ending.is_over = is_over
+
+    @property
+    def progress(self) -> float | None:
+        if not self._lengths:
+            return None
+        from weir._script.schedulers import count_steps
+
+        return min(1.0, max(count_steps(s) / length for s, length in self._lengths.items()))
+
+    def attach(self, model: Any, optimizer: Any, *, follow_budget: Any = None, **_: Any) -> None:
+        from weir._script.schedulers import check_lengths
+
+        self._lengths = check_lengths(follow_budget or {})
+
+    def finish(self) -> None:
+        self._ending.is_over = True
+
+    def step(self) -> None:
+        pass
+
+    def log(self, loss: Any, samples: int = 1) -> None:
+        pass
+
+    def report(self, **values: float | None) -> None:
+        pass
 
 
 def size(loader: Any) -> int | None:

@@ -7,6 +7,7 @@ import importlib.util
 import math
 import sys
 from collections.abc import Callable, Mapping
+from contextlib import ExitStack
 from functools import partial
 from typing import Any
 
@@ -15,6 +16,7 @@ import torch
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script import validation, validation040
 from weir._script.callbacks import add_default_evaluation, choose_validation, should_finish
+from weir._script.shared_files import claim_folder
 from weir._script.validation import (
     LIGHTNING_PACKAGES,
     count_samples,
@@ -48,6 +50,9 @@ class Callback(_LightningCallback):
 
     With `keep=[]`, which is the default with several devices or a launcher, the optimisers, the
     schedulers, the GradScaler, the step and the data position survive restarts.
+
+    With `follow_budget=True` the module's schedulers follow the run's budget, `stop.steps`, and
+    training continues beyond the trainer's `max_epochs` or `max_steps` until the run ends.
     """
 
     def __init__(self, run: Joined, *, finish: bool | None = None, **options: Any) -> None:
@@ -65,6 +70,7 @@ class Callback(_LightningCallback):
         self._options = options
         self._samples = 1
         self._is_last_checkpoint_own = False
+        self._own_limits = ExitStack()  # restores the trainer's length
         for name in LIGHTNING_PACKAGES:  # the script may have imported it after this module
             if name in sys.modules and not isinstance(self, base := sys.modules[name].Callback):
                 self.__class__ = _add_base(type(self), base)
@@ -77,6 +83,8 @@ class Callback(_LightningCallback):
             pl_module: The LightningModule being trained.
 
         """
+        if self._run._is_standalone:
+            return
         if isinstance(trainer.strategy, import_lightning(trainer, "strategies").DeepSpeedStrategy):
             raise UnsupportedError(DEEPSPEED)
         self._run._job.expect_ranks(trainer.world_size)
@@ -85,6 +93,12 @@ class Callback(_LightningCallback):
         if (keep := options.get("keep", self._run._job.default_keep)) is not None:
             schedulers = [config.scheduler for config in trainer.lr_scheduler_configs]
             options["keep"] = [*schedulers, trainer.precision_plugin, _Progress(trainer), *keep]
+        if options.get("follow_budget") is True:
+            options["follow_budget"] = _measure_schedules(trainer)
+        if options.get("follow_budget") not in (None, False):
+            loop, enter = trainer.fit_loop, self._own_limits.enter_context
+            enter(replace_attributes(loop, max_epochs=-1, min_epochs=None))
+            enter(replace_attributes(loop.epoch_loop, max_steps=-1, min_steps=None))
         loaders = find_validation_data(trainer)
         run_validation = choose_validation(
             self._run, validation.validate_lightning, validation040.validate_lightning
@@ -120,6 +134,8 @@ class Callback(_LightningCallback):
                 scale.
 
         """
+        if self._run._is_standalone:
+            return
         loss = self._run._report.detach_loss(loss)
         if pl_module.automatic_optimization:
             loss = loss * trainer.accumulate_grad_batches
@@ -136,6 +152,8 @@ class Callback(_LightningCallback):
             *_: Further arguments, which are ignored.
 
         """
+        if self._run._is_standalone:
+            return
         self._run.step()
         is_last_epoch = trainer.current_epoch + 1 == trainer.max_epochs
         is_last_step = trainer.global_step == trainer.max_steps
@@ -153,12 +171,15 @@ class Callback(_LightningCallback):
             pl_module: The LightningModule being trained.
 
         """
+        if self._run._is_standalone:
+            return
+        self._own_limits.close()
         if self._run._ending.is_over or should_finish(self._run, trainer, self._finishes):
             self._warn_of_own_checkpoint(trainer)
             self._run._end_part()
 
     def on_save_checkpoint(self, trainer: Any, pl_module: Any, checkpoint: Any) -> None:
-        """Notes whether a checkpoint holds the final global model.
+        """Notes whether a checkpoint holds the final global model, and warns of a shared folder.
 
         Args:
             trainer: The Lightning trainer.
@@ -167,6 +188,10 @@ class Callback(_LightningCallback):
 
         """
         self._is_last_checkpoint_own = not self._run._ending.is_over
+        if self._is_last_checkpoint_own and self._run.clients > 1 and trainer.is_global_zero:
+            for saver in trainer.checkpoint_callbacks:
+                if folder := getattr(saver, "dirpath", None):
+                    claim_folder(folder, "dirpath")
 
     def _warn_of_own_checkpoint(self, trainer: Any) -> None:
         for saver in trainer.checkpoint_callbacks:
@@ -180,6 +205,26 @@ class Callback(_LightningCallback):
                     "leaves it, and set checkpoint.best for the best global model"
                 )
                 return
+
+
+def _measure_schedules(trainer: Any) -> dict[Any, int]:
+    """Returns each scheduler with the number of times that Lightning would step it."""
+    if not (configs := trainer.lr_scheduler_configs):
+        return {}
+    if not trainer.lightning_module.automatic_optimization:
+        raise UnsupportedError(
+            "follow_budget cannot tell how often manual optimisation steps a scheduler: "
+            "pass follow_budget={}, and set the rates from run.progress"
+        )
+    steps = trainer.estimated_stepping_batches
+    per_epoch = -(-trainer.num_training_batches // trainer.accumulate_grad_batches)
+    totals = {"step": steps, "epoch": steps / per_epoch if per_epoch > 0 else trainer.max_epochs}
+    if not all(0 < totals[config.interval] < math.inf for config in configs):
+        raise UnsupportedError(
+            "follow_budget needs the length of the schedule: set the trainer's max_steps, or "
+            "max_epochs for a scheduler that steps once an epoch"
+        )
+    return {c.scheduler: math.ceil(totals[c.interval] / c.frequency) for c in configs}
 
 
 def _add_base(kind: type, base: type) -> Any:

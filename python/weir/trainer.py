@@ -12,6 +12,8 @@ from typing import Any, Literal, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from weir._protocol.budget import RoundBudget
+
 
 @dataclass(frozen=True)
 class Run:
@@ -118,6 +120,7 @@ class Round:
     privacy: Mapping[str, Any] | None = field(default=None, repr=False)
     """With `privacy.kind: sample`, the plan that `train_private` follows: `noise_multiplier`,
     `clip`, `rate` and `steps`. Otherwise None."""
+    _budget: RoundBudget | None = field(default=None, repr=False)
 
     @property
     def cancelled(self) -> bool:
@@ -126,6 +129,18 @@ class Round:
         A long round can check this between steps, and return any report at once.
         """
         return self.cancel is not None and bool(self.cancel[0])
+
+    def progress(self, step: int = 0) -> float | None:
+        """Returns the share of the run's budget that is spent before a step, from 0 to 1.
+
+        The budget is `stop.steps`, the optimiser steps of all clients together. Without it the
+        result is None.
+
+        Args:
+            step: Index of the step within this round, from 0.
+
+        """
+        return None if self._budget is None else float(self._budget.locate_step(step))
 
     @cached_property
     def rng(self) -> np.random.Generator:

@@ -188,19 +188,20 @@ class Connection:
         fields: dict[str, Any] = {"error": error} if error else {}
         self._send(op="finished", slot=slot, warnings=list(iter(take_warning, "")), **fields)
 
-    def send_error(self, slot: int, error: BaseException) -> None:
+    def send_error(self, slot: int, error: BaseException, **fields: Any) -> None:
         """Reports an error to weir, which decides whether the run continues.
 
         Args:
             slot: Index of the slot of the failed request.
             error: The exception.
+            **fields: The other fields of `failed`.
 
         """
         if isinstance(error, UnsupportedError):
             self._send(op="failed", slot=_NO_SLOT, error=str(error))
             return
         what, details = explain_error(error)
-        self._send(op="failed", slot=slot, error=what, traceback=details)
+        self._send(op="failed", slot=slot, error=what, traceback=details, **fields)
 
 
 def dispatch(handlers: Mapping[str, Handler], message: dict[str, Any], state: bytearray) -> None:

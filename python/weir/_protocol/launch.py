@@ -47,11 +47,12 @@ class Launch:
     """Whether a launcher started this process, and not weir itself."""
 
 
-def start_process(usage: str) -> Launch:
+def start_process(usage: str, alternative: str = "") -> Launch:
     """Prepares a process of a run, or prints usage instructions and exits if it is none.
 
     Args:
         usage: The config line to show in the instructions.
+        alternative: Text that ends the instructions.
 
     """
     launch = find_launch()
@@ -66,7 +67,7 @@ def start_process(usage: str) -> Launch:
 Then one of:
 
   weir sim {config}     # simulates the run on a virtual clock
-  weir up {config}      # runs it on a cluster of processes on this machine""",
+  weir up {config}      # runs it on a cluster of processes on this machine{alternative}""",
             file=sys.stderr,
         )
         sys.exit(2)
@@ -76,14 +77,20 @@ Then one of:
     return launch
 
 
+def is_in_run() -> bool:
+    """Returns whether weir has started this process, or its parent is a trainer."""
+    is_child = os.environ.get("WEIR_TRAINER_PID") == str(os.getppid())
+    return is_child or os.environ.get("WEIR_TRAINER") == "1"
+
+
 def find_launch() -> Launch | None:
     """Returns how this process was started, or None if it does not belong to a run."""
+    if not is_in_run():
+        return None
     started = os.environ.pop("WEIR_TRAINER", None) == "1"
     local_rank = os.environ.get("LOCAL_RANK", "0")
     if started:
         launch = _find_own_launch()
-    elif os.environ.get("WEIR_TRAINER_PID") != str(os.getppid()):
-        return None
     elif local_rank.isdigit() and local_rank != os.environ.get("WEIR_TRAINER_LOCAL_RANK", "0"):
         # Lightning's rank 0 starts the script again for each other rank.
         launch = Launch(int(local_rank), _read_number(_COUNT_VARIABLES, 2), has_launcher=True)

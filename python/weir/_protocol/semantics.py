@@ -69,6 +69,9 @@ STAGES_BY_NAME = _since(_RELEASE_060)
 DICT_TYPES = _since(_RELEASE_060)
 """A state keeps the types `defaultdict`, `Counter` and `OrderedDict`."""
 
+LOGGED_METRICS = _since(_RELEASE_070)
+"""The callback records what a `transformers.Trainer` adds in `log`, or gets from an evaluator."""
+
 
 def read_rules(welcome: Mapping[str, Any]) -> int:
     """Returns the run's semantics version. A weir that does not send one is 0.2.0 or older.

@@ -10,6 +10,7 @@ from typing import Any
 from numpy.typing import NDArray
 
 from weir._protocol import semantics
+from weir._protocol.budget import RoundBudget, read_budget
 from weir._protocol.connection import Connection, Handler, dispatch, stated_size
 from weir._protocol.layout import Layout
 from weir._protocol.notices import ClientFinishedError, UnsupportedError
@@ -67,6 +68,7 @@ class Session:
         ]
         self._run: Run
         self._rules: int
+        self._budget: RoundBudget | None = None
         self._rule_args: Mapping[str, Any]
         self._combiner: Combiner
         self._layout: Layout
@@ -119,6 +121,7 @@ class Session:
             hosted=message.get("hosted") or range(message["clients"]),
         )
         self._run, self._rules = run, semantics.read_rules(message)
+        self._budget = read_budget(message)
         REPORTS_HAVE_SIX_FIELDS.set(self._rules in semantics.VALUES_OF_020)
         self._rule_args = message.get("aggregation_args") or {}
         if self._select_function is not None:
@@ -208,6 +211,7 @@ class Session:
             steps=message.get("steps") or local.get("steps", 0),
             cancel=self._connection.cancel_flag(slot),
             privacy=message.get("privacy"),
+            _budget=self._budget.for_round(message) if self._budget else None,
         )
         self._rounds += 1
         self._unread.watch(round, is_round=True)

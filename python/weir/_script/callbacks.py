@@ -57,6 +57,7 @@ def add_default_evaluation(
         except Exception as error:  # the script has not asked for it, so it must not end the run
             has_failed = True
             traceback.print_exception(error)
+            run._evaluator.stop_watching()
             warn(f"evaluate: the trainer's validation has failed ({error!r}): pass evaluate")
             return {}, 0
         numbers = {

@@ -34,6 +34,11 @@ class Ending:
         self._restore: Callable[[], None] | None = None
         self._first_undone_at: float | None = None
 
+    @property
+    def owns_steps(self) -> bool:
+        """Whether the script's steps belong to the run, or are undone. Later ones are its own."""
+        return not self.is_over or self._restore is not None
+
     def hold_final_model(self, slot: int, restore: Callable[[], None]) -> None:
         """Ends the run with the final model in the module.
 
@@ -79,10 +84,13 @@ class ExitStatus:
         self._has_exited_cleanly = False
         self.is_signalled = False
         """Whether a signal handler has called `sys.exit`."""
+        self.cause: BaseException | None = None
+        """The exception that was being handled when `sys.exit` got a failure status."""
         original = sys.exit
 
         def exit_script(status: Any = None) -> NoReturn:
             self._has_exited_cleanly = status in (None, 0)
+            self.cause = None if self._has_exited_cleanly else sys.exc_info()[1]
             self.is_signalled = _is_handling_signal()
             original(status)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any
 
 from weir._torch.ranks import Ranks
@@ -25,6 +26,16 @@ class Evaluator:
     weight: int
     """The client's size, which weighs metrics without a number of samples."""
 
+    @cached_property
+    def _watch(self) -> Any:
+        from weir._script.copies import EvaluationWatch  # it imports torch
+
+        return EvaluationWatch(self.module)
+
+    def stop_watching(self) -> None:
+        """Notes that `evaluate` measures nothing from now on, and so needs no model."""
+        self._watch.stop()
+
     def measure(self, slot: Any) -> tuple[dict[str, float | None], int]:
         """Returns the metrics of the model in a slot and their weight; keeps train/eval modes."""
         import torch
@@ -34,7 +45,8 @@ class Evaluator:
 
         def evaluate() -> Any:
             assert self.evaluate is not None
-            measured = self.evaluate()
+            with self._watch.observe():
+                measured = self.evaluate()
             self.module.follow(self.module.index.model)
             return measured
 

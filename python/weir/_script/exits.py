@@ -63,7 +63,13 @@ class ExitHandler:
 
     def _finish_at_exit(self) -> None:
         """Ends the part of a script that has not called `finish`. It stays to evaluate."""
+        status = self._exit_status
         try:
+            # A wrapper such as Hydra's prints an exception, and exits.
+            if isinstance(status.cause, Exception) and not status.is_signalled:
+                self._report_error(status.cause)
+                self._has_failed = True
+                return
             if self._rounds is None or self._rules not in semantics.FINISHING_SCRIPTS:
                 raise RuntimeError("the script has ended before the run: train until run.over")
             if self._rules in semantics.RESTARTED_SCRIPTS and self._is_exit_an_interruption():
@@ -71,8 +77,11 @@ class ExitHandler:
                     "the script has ended before the run: train until run.over, "
                     "or end its part with run.finish()"
                 )
-            if not self._exit_status.is_success():
-                raise RuntimeError("the script has exited before the run: call run.finish() first")
+            if not status.is_success():
+                raise RuntimeError(
+                    "the script has exited before the run: correct the error in its output, "
+                    "or else call run.finish() first"
+                )
             if self._job.has_lost_group:
                 raise UnsupportedError("finish: call run.finish() before destroy_process_group")
             warn(
@@ -81,7 +90,7 @@ class ExitHandler:
             )
             self._rounds.finish_training()
         except Exception as error:
-            self._report_error(error)
+            self._report_error(error, see_log=not status.is_success())
             self._has_failed = True
 
     def _is_exit_an_interruption(self) -> bool:
@@ -90,7 +99,7 @@ class ExitHandler:
             self._ending.is_watched and not self._is_unlimited
         )
 
-    def _report_error(self, error: BaseException) -> None:
+    def _report_error(self, error: BaseException, **fields: bool) -> None:
         """Tells weir why this process exits.
 
         A job's round does not count as failed, but is repeated by a new job: a rank cannot always
@@ -100,7 +109,8 @@ class ExitHandler:
             slot = 0 if self._rounds is None else self._rounds.open_slot
             # Without an open request, a new process does the round.
             if slot is not None or isinstance(error, UnsupportedError):
-                self._connection.send_error(slot or 0, error)
+                step = self._rounds.steps_taken if self._rounds else 0
+                self._connection.send_error(slot or 0, error, step=step, **fields)
         elif isinstance(error, UnsupportedError):
             report_refusal(str(error))
         elif not is_communication_error(error):

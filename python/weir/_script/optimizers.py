@@ -31,20 +31,29 @@ class Optimizers:
     depend on.
     """
 
-    def __init__(self, module: Module, schedule: Schedule, stepped: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        module: Module,
+        schedule: Schedule,
+        stepped: Callable[[], None],
+        prepare: Callable[[bool], None] = lambda _: None,
+    ) -> None:
         """Installs the global optimiser hooks.
 
         Args:
             module: The synchronised module.
             schedule: The learning rate schedule.
             stepped: Called after each step that ends an iteration.
+            prepare: Called before each step, with whether that step is counted.
 
         """
         self.steps = 0
         """Number of optimiser steps in this round."""
+        self.total_steps = 0
+        """Number of the attached optimisers' steps in this process."""
         self._module = module
         self._schedule = schedule
-        self._stepped = stepped
+        self._stepped, self._prepare = stepped, prepare
         self._hook: Any = None
         self._is_in_step = False  # of the attached optimiser, which may step inner ones
         self.held_weights = HeldWeights()
@@ -107,6 +116,13 @@ class Optimizers:
         return [o for o in self._seen if not any(o is other for other in known)]
 
     def _before_step(self, optimizer: Any, *_: Any) -> None:
+        if optimizer is self._attached and _is_capturing():
+            raise UnsupportedError(
+                "CUDA graph: a replayed optimiser step calls no hook, so no round would end: "
+                "capture the forward and backward pass, and step the optimiser outside the graph"
+            )
+        if not self._schedule.is_applied:  # otherwise this step is within another
+            self._prepare(optimizer is self._attached)
         if optimizer is self._attached:
             self._is_in_step = True
         elif self._is_in_step and self._schedule.has_scaled(optimizer):
@@ -118,6 +134,7 @@ class Optimizers:
 
     def _after_step(self, *_: Any) -> None:
         self.steps, self._is_in_step = self.steps + 1, False
+        self.total_steps += 1
         self.held_weights.record_step(self._attached)
         if not self._module.follows:
             self._stepped()
@@ -270,6 +287,11 @@ class Schedule:
         self._first_rates: dict[tuple[int, int], Any] = {}
         self._unscaled: dict[int, tuple[dict[str, Any], Any]] = {}
 
+    @property
+    def is_applied(self) -> bool:
+        """Whether some rates are scaled for a step that is in progress."""
+        return bool(self._unscaled)
+
     def begin_round(self, lr: float | None) -> None:
         """Sets the learning rate of a round.
 
@@ -359,6 +381,12 @@ def unwrap_optimizer(optimizer: Any) -> Any:
     while type(optimizer).__module__ == "accelerate.optimizer":
         optimizer = optimizer.optimizer
     return optimizer
+
+
+def _is_capturing() -> bool:
+    if torch.compiler.is_compiling():
+        return False
+    return bool(torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing())
 
 
 def _parameters(optimizer: Any) -> Iterator[torch.Tensor]:

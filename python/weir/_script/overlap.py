@@ -12,6 +12,7 @@ from typing import Any
 
 import torch
 
+from weir._protocol.budget import RoundBudget
 from weir._torch.binding import Module
 from weir._torch.ranks import Ranks
 
@@ -48,6 +49,8 @@ class Overlap:
         """Seed of these steps."""
         self.lr: float | None = None
         """Scheduled learning rate of these steps, which is that of the round before."""
+        self.budget: RoundBudget | None = None
+        """Where these steps stand in the run's budget: they continue the round before."""
 
     def record_sent(self, work: Mapping[str, Any]) -> None:
         """Copies the model at the end of a round. A model that has diverged is not continued.
@@ -100,7 +103,8 @@ class Overlap:
 
     def state_dict(self) -> dict[str, Any]:
         """Returns what is needed to repeat the steps. It is valid until `end`."""
-        return {"steps": self.steps, "seed": self.seed, "lr": self.lr, "sent": self._tensors}
+        state = {"steps": self.steps, "seed": self.seed, "lr": self.lr, "sent": self._tensors}
+        return state | ({"budget": tuple(self.budget)} if self.budget else {})
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
         """Returns to the end of a round, and discards any progress.
@@ -111,3 +115,4 @@ class Overlap:
         """
         self.steps, self.seed, self.lr = state["steps"], state["seed"], state["lr"]
         self._tensors = state["sent"]
+        self.budget = RoundBudget(*state["budget"]) if "budget" in state else None

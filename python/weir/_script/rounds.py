@@ -6,16 +6,20 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from weir._protocol import semantics
+from weir._protocol.budget import RoundBudget
 from weir._protocol.connection import Connection, stated_size
 from weir._protocol.notices import UnsupportedError, warn
 from weir._protocol.seeds import seed_everything
 from weir._protocol.unread_keys import UnreadKeys
+from weir._script.copies import EarlyCopies
 from weir._script.ending import Ending
 from weir._script.evaluation import Evaluator
 from weir._script.losses import RoundReport
 from weir._script.optimizers import Optimizers, Schedule
 from weir._script.overlap import Overlap
+from weir._script.progress import Progress
 from weir._script.requests import Requests
+from weir._script.shared_files import SavedFiles
 from weir._script.training_state import Kept, record_first_round
 from weir._torch.opacus_noise import NoiseGuard
 
@@ -33,6 +37,9 @@ class RoundOptions(NamedTuple):
     apply_schedule: bool | None
     optimizers: list[Any]
     keep: Sequence[Any] | None
+    budget: RoundBudget | None
+    has_start: bool
+    has_other_clients: bool
 
 
 class Rounds:
@@ -54,6 +61,7 @@ class Rounds:
         self.has_finished = False
         """Whether the client has no steps left."""
         self.schedule = Schedule(options.local, options.apply_schedule, options.rules)
+        self.progress = Progress(options.budget)
         self._options, self._rules = options, options.rules
         self._connection, self._requests, self._evaluator = connection, requests, evaluator
         self._ending, self._report, self._noise, self._unread = ending, report, noise, unread
@@ -62,6 +70,10 @@ class Rounds:
         self._work: dict[str, Any] = {}  # the message that began the round
         self._is_repeating_overlap = False  # that message waits for the overlapped steps
         self._steps_at_last_call: int | None = None  # of `end_iteration`
+        self._early_copies = EarlyCopies(self._module) if options.has_start else None
+        # The ranks of one job may save the same file.
+        watches_files = options.has_other_clients and self._ranks.count == 1
+        self._saved_files = SavedFiles() if watches_files else None
         self._kept: Any = None
         self._overlap: Any = None
         if options.keep is not None:
@@ -77,9 +89,16 @@ class Rounds:
         is_requested = not self._is_overlapping() or self._is_repeating_overlap
         return self._requests.slot if is_requested else None
 
+    @property
+    def steps_taken(self) -> int:
+        """The number of steps that this process has taken."""
+        return self._optimizers.total_steps
+
     def start(self) -> None:
         """Hooks the optimisers, and blocks until the first round."""
-        self._optimizers = Optimizers(self._module, self.schedule, self._after_iteration)
+        self._optimizers = Optimizers(
+            self._module, self.schedule, self._after_iteration, self._prepare_step
+        )
         self._optimizers.attach(self._options.optimizers[0])
         self._optimizers.warn_of_outside_parameters(self._options.optimizers)
         self._wait_for_round()
@@ -95,6 +114,7 @@ class Rounds:
         if self._kept is not None and self._optimizers.steps != self._steps_at_last_call:
             self._exchange_if_due()  # never amid gradient accumulation, when there was no new step
             self._steps_at_last_call = self._optimizers.steps
+        self._prepare_step(False)
 
     def finish_training(self) -> None:
         """Sends the last steps, and blocks until the module holds the final model."""
@@ -110,8 +130,19 @@ class Rounds:
             self._requests.decline_round(self._requests.slot)
         self._wait_for_round()
 
+    def _prepare_step(self, is_counted: bool) -> None:
+        """Runs before each step. An iteration's other optimisers stand where the counted one is."""
+        if is_counted:
+            self.progress.step = self._optimizers.steps
+        if self._early_copies is not None:
+            self._early_copies.check()
+            self._early_copies = None
+        if self._ending.owns_steps:
+            self.progress.place_schedulers()
+
     def _after_iteration(self) -> None:
         """Runs after each step that ends an iteration."""
+        self.progress.step = self._optimizers.steps
         if self._ending.is_over:
             self._ending.undo_step()
         elif self._kept is None:
@@ -144,6 +175,7 @@ class Rounds:
         """Begins the next round from the model that was sent."""
         self._overlap.begin()
         self._seed_steps(self._overlap.seed, self._overlap.lr)
+        self.progress.begin_overlap(self._overlap.budget)
         self._reset_round()
 
     def _end_overlap(self) -> None:
@@ -165,12 +197,16 @@ class Rounds:
         self._module.verify()
         self._module.store(self._requests.tensors)
         self._find_held_weights()
+        if self._saved_files is not None:
+            self._saved_files.check()
         loss, samples = self._ranks.average_loss(*self._report.losses.summarize())
         more: dict[str, Any] = {"last": True} if self.has_finished else {}
         if self._options.count_samples:
             more["own"] = self._evaluator.weight = stated_size(self._options.count_samples())
         if self._overlap is not None and not self._is_cancelled():
             self._overlap.record_sent(self._work)
+            if budget := self.progress.budget:
+                self._overlap.budget = budget.after(self._optimizers.steps)
         state = b"" if self._kept is None else self._save_kept()
         if self._overlap is not None:
             more["seconds"] = self._overlap.measure_round()
@@ -201,7 +237,7 @@ class Rounds:
 
     def _is_cancelled(self) -> bool:
         """Whether weir no longer wants this round: the next one begins at once."""
-        return self._ranks.broadcast(self._is_cancelled_here())
+        return self._ranks.broadcast_flag(self._is_cancelled_here())
 
     def _is_cancelled_here(self) -> bool:
         flag = self._connection.cancel_flag(self._requests.slot)
@@ -210,7 +246,10 @@ class Rounds:
     def _wait_for_round(self) -> None:
         if work := self._requests.wait_for_round(declines=self.has_finished):
             self._begin_round(*work)
-        elif self._ending.slot is not None:  # the module holds the final model
+            return
+        if self._saved_files is not None:
+            self._saved_files.stop()
+        if self._ending.slot is not None:  # the module holds the final model
             self._optimizers.held_weights.begin_round()
 
     def _begin_round(self, message: dict[str, Any], state: bytearray) -> None:
@@ -223,7 +262,7 @@ class Rounds:
             self._warn_if_restarted(message["round"])
         self.number = message["round"]
         self._steps_per_round = (
-            self._options.fixed_steps or message.get("steps") or self._steps_per_round
+            self._options.fixed_steps or message.get("steps") or self._options.local["steps"]
         )
         if is_restored and self._overlap is not None and self._overlap.steps:
             self._is_repeating_overlap = True
@@ -237,8 +276,9 @@ class Rounds:
         if record_first_round(round) < round:
             warn(
                 f"keep is not set, and the script of client {self._options.client} has started at "
-                f"round {round} with a new optimiser, schedule and data position. To restore "
-                "them after a restart, pass keep to attach or to the callback"
+                f"round {round} with a new optimiser, schedule and data position, unless it has "
+                "loaded a checkpoint itself. To restore them after a restart, pass keep to attach "
+                "or to the callback"
             )
 
     def _train_from_version(self) -> None:
@@ -247,6 +287,7 @@ class Rounds:
             self._reset_round()
         self._optimizers.held_weights.begin_round()
         self._seed_steps(int(self._work["seed"]), self._work.get("lr"))
+        self.progress.begin_round(self._work, self._optimizers.steps)
 
     def _seed_steps(self, seed: int, lr: float | None) -> None:
         """Sets the random generators and the scheduled learning rate for the next steps."""

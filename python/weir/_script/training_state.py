@@ -172,6 +172,11 @@ class Kept:
         return True
 
     def _read(self, file: IO[bytes], where: str) -> None:
+        for item in self.objects:  # a GPU may have no room for two states
+            if isinstance(item, torch.optim.Optimizer) and item.__module__.startswith(
+                "torch.optim"
+            ):
+                item.state.clear()
         try:
             content = torch.load(file, weights_only=False)  # only this script writes such files
         except Exception as error:

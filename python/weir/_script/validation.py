@@ -20,6 +20,8 @@ LIGHTNING_PACKAGES = ("lightning.pytorch", "pytorch_lightning")
 """The two names of one library. Each refuses the other's classes."""
 
 _COST_METRIC = re.compile(r"(_time|(^|_)(runtime|(samples|steps)_per_second)|_mem_\w+_delta)$")
+# `log` adds these, which describe the client's training, and not the model.
+_PROGRESS_COUNTERS = ("epoch", "num_input_tokens_seen", "eval_num_tokens")
 # weir restores the model itself, and the rest is data, or a cache that owns processes.
 _UNRESTORED = ("model", "model_wrapped", "train_dataset", "eval_dataset", "_eval_dataloaders")
 
@@ -38,15 +40,23 @@ def _undo_unless_saved(ranks: Ranks | None, *roots: Any) -> Iterator[ExitStack]:
             undo.pop_all()
 
 
-def validate_transformers(trainer: Any, ranks: Ranks | None = None) -> tuple[dict[str, Any], int]:
+def validate_transformers(
+    trainer: Any, ranks: Ranks | None = None, *, runs_log: bool = False
+) -> tuple[dict[str, Any], int]:
     """Returns the metrics of `trainer.evaluate()` without their prefix, and the number of samples.
 
     Args:
         trainer: The `transformers.Trainer`. It logs nothing, and calls none of its callbacks.
         ranks: The client's ranks. Without them all attributes are restored, as in 0.5.0.
+        runs_log: Whether the trainer's method `log` runs, in which TRL adds its metrics.
 
     """
     run_loop, samples = trainer.evaluation_loop, 0
+    logged: dict[str, Any] = {}
+
+    def skip_callbacks(*_: Any, logs: dict[str, Any] | None = None, **__: Any) -> Any:
+        logged.update({name: x for name, x in (logs or {}).items() if name.startswith("eval_")})
+        return trainer.control
 
     def run_counted_loop(*args: Any, **named: Any) -> Any:
         nonlocal samples
@@ -58,15 +68,16 @@ def validate_transformers(trainer: Any, ranks: Ranks | None = None) -> tuple[dic
     with (
         undo_changes(trainer.state, trainer.control, trainer.args),
         _undo_unless_saved(ranks, *own) as undo,
-        replace_attributes(trainer, evaluation_loop=run_counted_loop, log=_do_nothing),
-        replace_attributes(trainer.callback_handler, call_event=lambda *_, **__: trainer.control),
+        replace_attributes(trainer, evaluation_loop=run_counted_loop),
+        replace_attributes(trainer, log=trainer.log if runs_log else _do_nothing),
+        replace_attributes(trainer.callback_handler, call_event=skip_callbacks),
     ):
         undo.callback(vars(trainer).update, _list_scalars(trainer))
         measured = trainer.evaluate() or {}
     metrics = {
         name.removeprefix("eval_"): value
-        for name, value in measured.items()
-        if not _COST_METRIC.search(name)
+        for name, value in (logged | measured).items()
+        if not _COST_METRIC.search(name) and not (runs_log and name in _PROGRESS_COUNTERS)
     }
     return metrics, samples or int(bool(metrics))  # a subclass may have a loop of its own
 

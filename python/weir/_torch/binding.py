@@ -18,6 +18,7 @@ from weir._torch.frozen_tensors import FrozenTensors
 from weir._torch.parallel import to_local
 from weir._torch.pretrained import describe_config
 from weir._torch.roles import Role, assign_roles
+from weir._torch.rounding import add_change
 from weir._torch.tensors import Bound, Index, Place, saved_names
 from weir._torch.warm_start import Stored, load_start
 
@@ -290,11 +291,11 @@ class Module:
             view.copy_(tensor)
             return
         # Training started from rounded weights. The rounding error must not enter the update.
-        trained, rounded = tensor.to(view), view.to(low).to(view.dtype)
         if self.follows and self._roles[bound] == "mean":  # a variance stays positive
+            trained, rounded = tensor.to(view), view.to(low).to(view.dtype)
             view.copy_(torch.where(trained == rounded, view, trained))
         else:
-            view.add_(trained - rounded)
+            add_change(view, tensor, low)
 
     def _lay_out(self, dtype: str) -> Layout:
         for bound in self.travelling:

@@ -21,8 +21,8 @@ class DistributedModule(Module):
     """A module of DDP or FSDP2. All ranks must call its methods in the same order.
 
     Only rank 0 has slots; the others pass empty lists. Tensors travel one by one through host
-    memory, and a rank gets only its own shard of a sharded tensor. Of a replicated tensor, such as
-    a statistic of BatchNorm, rank 0's values count.
+    memory, in their own type, and a rank gets only its own shard of a sharded tensor. Of a
+    replicated tensor, such as a statistic of BatchNorm, rank 0's values count.
     """
 
     def __init__(self, ranks: Group, module: torch.nn.Module, *args: Any, **options: Any) -> None:
@@ -55,9 +55,9 @@ class DistributedModule(Module):
             if is_sharded(bound.tensor):
                 values = self._scatter(bound.tensor, slot[i] if slot else None)
             else:
-                values = slot[i] if slot else self._allocate(local)
+                values = slot[i].to(local.dtype) if slot else _allocate(local)
                 if values.numel():
-                    dist.broadcast(values, 0, self._ranks.group)
+                    dist.broadcast(_bytes(values), 0, self._ranks.group)
             local.copy_(values)
         self._loaded_samples = self._sample_replicas()
 
@@ -108,21 +108,18 @@ class DistributedModule(Module):
     def _allocate_model(self) -> list[torch.Tensor]:
         return super()._allocate_model() if self._ranks.rank == 0 else []
 
-    def _allocate(self, like: torch.Tensor) -> torch.Tensor:
-        """Returns host memory for a tensor, in the vector's type."""
-        return torch.empty(like.shape, dtype=self._dtype, device="cpu")
-
     def _scatter(self, tensor: Any, whole: torch.Tensor | None) -> torch.Tensor:
         """Returns this rank's shard of the whole tensor, which only rank 0 has."""
         if whole is None:
-            values = self._allocate(to_local(tensor))
+            values = _allocate(to_local(tensor))
             if values.numel():
-                dist.recv(values, 0, self._ranks.group)
+                dist.recv(_bytes(values), 0, self._ranks.group)
             return values
         parts = find_parts(tensor)
         for rank, part in parts.items():
             if rank != 0 and whole[part].numel():
-                dist.send(whole[part].contiguous(), rank, self._ranks.group)
+                values = whole[part].to(tensor.dtype).contiguous()
+                dist.send(_bytes(values), rank, self._ranks.group)
         return whole[parts[0]]
 
     def _collect(self, slot: list[torch.Tensor], write: Any) -> None:
@@ -171,6 +168,10 @@ class DistributedModule(Module):
                     f"{names[0]} differs between ranks 0 and {rank} after a round. Unsynchronised "
                     f"ranks, tensor and pipeline parallelism are not supported: {SUPPORTED}"
                 )
+
+
+def _allocate(like: torch.Tensor) -> torch.Tensor:
+    return torch.empty(like.shape, dtype=like.dtype, device="cpu")
 
 
 def _bytes(tensor: torch.Tensor) -> torch.Tensor:

@@ -35,6 +35,10 @@ class Ranks:
         """
         return value
 
+    def broadcast_flag(self, flag: bool) -> bool:
+        """Returns rank 0's flag. It is cheap enough for every step."""
+        return flag
+
     def gather(self, value: T) -> list[T]:
         """Returns the values of all ranks.
 
@@ -161,6 +165,14 @@ class Group(Ranks):
         values = [value]
         self._dist.broadcast_object_list(values, 0, self.group)
         return values[0]
+
+    def broadcast_flag(self, flag: bool) -> bool:
+        """Returns rank 0's flag, with one collective operation and no pickle."""
+        import torch
+
+        byte = torch.tensor([flag], dtype=torch.uint8, device="cpu")
+        self._dist.broadcast(byte, 0, self.group)
+        return bool(byte)
 
     def gather(self, value: T) -> list[T]:
         """Returns the values of all ranks.

@@ -1,0 +1,162 @@
+"""Notices copies of a script's model, such as an EMA, that miss the global model."""
+
+from __future__ import annotations
+
+import gc
+import weakref
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import torch
+from torch.nn.modules.module import register_module_forward_pre_hook
+from torch.overrides import TorchFunctionMode
+
+from weir._protocol.notices import warn
+from weir._torch.binding import Module
+from weir._torch.parallel import to_local
+
+_SAMPLE_SIZE = 256
+_WATCHED_EVALUATIONS = 3  # at version 0, a copy still equals the model
+_METADATA_READS = ("__get__", "size", "dim", "numel", "__len__", "__hash__")
+
+
+class EvaluationWatch:
+    """Observes whether a script's first evaluations measure the version in the attached model.
+
+    A hook sees whether that model runs, and with which weights. Only if it does not run are the
+    operations of the next evaluation observed, since that makes torch leave its fast paths.
+    """
+
+    def __init__(self, module: Module) -> None:
+        self._module = module
+        self._remaining = _WATCHED_EVALUATIONS
+        self._has_skipped_model = False
+
+    @contextmanager
+    def observe(self) -> Iterator[None]:
+        """Encloses one call of `evaluate`, after the version has been loaded."""
+        if not self._remaining:
+            yield
+            return
+        self._remaining -= 1
+        with self._observe_reads() if self._has_skipped_model else self._observe_calls():
+            yield
+
+    def stop(self) -> None:
+        """Observes no further evaluation."""
+        self._remaining = 0
+
+    @contextmanager
+    def _observe_calls(self) -> Iterator[None]:
+        trained = {id(bound.tensor) for bound in self._module.travelling}
+        owners = {
+            id(module)
+            for _, module in self._module.index.modules
+            if any(id(p) in trained for p in module.parameters())
+        }
+        probe = _find_probe(self._module)
+        loaded = _take_sample(probe)
+        matches: set[bool] = set()
+
+        def check_call(module: torch.nn.Module, _: Any) -> None:
+            if not torch.compiler.is_compiling() and id(module) in owners:
+                matches.add(_is_same(_take_sample(probe), loaded))
+                if True in matches:
+                    hook.remove()
+
+        with (hook := register_module_forward_pre_hook(check_call)):
+            yield
+        self._has_skipped_model = not matches
+        if matches == {False}:
+            self._warn("replaces the weights of the attached model")
+
+    @contextmanager
+    def _observe_reads(self) -> Iterator[None]:
+        self.stop()
+        with _ReadWatch(self._module.local_tensors()) as watch:
+            yield
+        if not watch.has_read:
+            self._warn("does not use the attached model")
+
+    def _warn(self, what: str) -> None:
+        self.stop()
+        warn(
+            f"evaluate {what}, so its metrics are not those of the run's model. Evaluate that "
+            "model, and not a copy such as an EMA; or share the copy: docs/train-pytorch.md"
+        )
+
+
+class _ReadWatch(TorchFunctionMode):  # type: ignore[misc]
+    """Notes whether any operation gets the memory of some tensors."""
+
+    def __init__(self, tensors: list[torch.Tensor]) -> None:
+        super().__init__()
+        self._storages = {t.untyped_storage().data_ptr() for t in tensors}
+        self.has_read = False
+
+    def __torch_function__(self, func: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        if torch.compiler.is_compiling():  # compiled code cannot be observed
+            self.has_read = True
+        elif not self.has_read and getattr(func, "__name__", "") not in _METADATA_READS:
+            self.has_read = self._holds([*args, *(kwargs or {}).values()])
+        return func(*args, **(kwargs or {}))
+
+    def _holds(self, value: Any) -> bool:
+        if isinstance(value, list | tuple):
+            return any(map(self._holds, value))
+        if not isinstance(value, torch.Tensor):
+            return False
+        try:
+            return to_local(value).untyped_storage().data_ptr() in self._storages
+        except RuntimeError:  # it is sparse, or wraps another tensor
+            return False
+
+
+class EarlyCopies:
+    """The copies that a script has made of its model before `attach` loads `problem.start`."""
+
+    def __init__(self, module: Module) -> None:
+        self._probe = probe = _find_probe(module)
+        self._initial = _take_sample(probe)
+        # The types are compared first, since some objects answer isinstance with an import.
+        parameters = (x for x in gc.get_objects() if issubclass(type(x), torch.nn.Parameter))
+        self._copies = [
+            weakref.ref(p)
+            for p in parameters
+            if id(p) not in module.index.paths and self._has_initial_values(p)
+        ]
+
+    def check(self) -> None:
+        """Warns of copies that the script has not refreshed before its first step."""
+        copies = (copy for reference in self._copies if (copy := reference()) is not None)
+        if not self._has_initial_values(self._probe) and any(map(self._has_initial_values, copies)):
+            warn(
+                "problem.start is loaded in attach, so a copy that the script has made before, "
+                "such as an EMA or DPO's reference model, lacks it. Make the copy after attach, "
+                "or load the trained model in the script, in place of problem.start"
+            )
+
+    def _has_initial_values(self, tensor: torch.Tensor) -> bool:
+        if torch.nn.parameter.is_lazy(tensor) or tensor.is_meta:
+            return False
+        is_alike = tensor.shape == self._probe.shape and tensor.layout == torch.strided
+        return is_alike and _is_same(_take_sample(tensor), self._initial)
+
+
+def _find_probe(module: Module) -> torch.Tensor:
+    """Returns the trained tensor that stands for the model: the largest."""
+    tensors = [bound.tensor for bound in module.travelling]
+    return max([t for t in tensors if t.requires_grad] or tensors, key=torch.numel)
+
+
+def _take_sample(tensor: torch.Tensor) -> torch.Tensor:
+    flat = to_local(tensor).reshape(-1)
+    return flat[:: flat.numel() // _SAMPLE_SIZE | 1].to("cpu", copy=True)
+
+
+def _is_same(sample: torch.Tensor, original: torch.Tensor) -> bool:
+    """Compares two samples, of which the first may have been cast."""
+    if sample.shape != original.shape or not sample.is_floating_point():
+        return False
+    return bool(sample.nan_to_num().equal(original.to(sample.dtype).nan_to_num()))

@@ -1,0 +1,33 @@
+"""Writes a model that trains in a narrow type, such as bfloat16, back into weir's vector."""
+
+from __future__ import annotations
+
+import torch
+
+_CHUNK_SIZE = 1 << 16  # elements for each thread: a chunk's temporaries stay in the CPU's cache
+
+
+def add_change(view: torch.Tensor, trained: torch.Tensor, narrow: torch.dtype) -> None:
+    """Adds to a starting point what training has changed, without the error of rounding it.
+
+    The result is `view + (trained - narrow(view))`, computed in the type of `view`.
+
+    Args:
+        view: The starting point, in host memory.
+        trained: The trained tensor, on any device.
+        narrow: The type to which the starting point was rounded for training.
+
+    """
+    if not view.is_contiguous():  # a shard along a later dimension
+        whole = view.contiguous()
+        add_change(whole, trained, narrow)
+        view.copy_(whole)
+        return
+    size = max(1, min(view.numel(), _CHUNK_SIZE * torch.get_num_threads()))
+    rounded, start, change = (view.new_empty(size, dtype=t) for t in (narrow, *[view.dtype] * 2))
+    sources = trained.to("cpu").reshape(-1).split(size)
+    for target, source in zip(view.view(-1).split(size), sources, strict=True):
+        if (count := target.numel()) < size:
+            rounded, start, change = rounded[:count], start[:count], change[:count]
+        start.copy_(rounded.copy_(target))
+        target.add_(change.copy_(source).sub_(start))
