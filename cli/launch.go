@@ -15,6 +15,7 @@ import (
 	"weir/cli/internal/builtin"
 	"weir/cli/internal/display"
 	"weir/cli/internal/launch"
+	"weir/cli/internal/launch/kubernetes"
 	"weir/cli/internal/sweep"
 	"weir/config"
 	"weir/internal/words"
@@ -127,7 +128,7 @@ func (f imageFlags) newSpec(kind launch.Kind) (launch.Spec, error) {
 	if f.PodPatch != "" {
 		text, err := config.ReadFile(f.PodPatch)
 		if s.PodPatch = string(text); err == nil {
-			_, err = launch.ParsePodPatch(s.PodPatch)
+			_, err = kubernetes.ParsePodPatch(s.PodPatch)
 		}
 		if err != nil {
 			return s, console.Usagef("--pod-patch %s: %v", f.PodPatch, err)
@@ -165,7 +166,7 @@ func (f *launchFlags) createLaunch(term console.Terminal, s launch.Spec, p launc
 	if f.Memory > 0 {
 		s.Needs.WorkerMemory = int64(f.Memory) << 10
 	}
-	l, err := launch.Create(f.Out, s, p, project)
+	l, err := launch.Create(f.Out, s, p, project, findLauncher(s.Kind).WriteFiles)
 	if err == nil {
 		err = recordLaunchedCode(l)
 	}
@@ -189,7 +190,10 @@ func (f *launchFlags) createLaunch(term console.Terminal, s launch.Spec, p launc
 		parts = append(parts, "and "+words.Count(s.Nodes, "node"))
 	}
 	fmt.Fprintf(term.Out, "%s: %s\n", s.Name, strings.Join(parts, ", "))
-	l.PrintNextSteps(term.Out)
+	fmt.Fprintf(term.Out, "next: %s\n", findLauncher(l.Kind).FormatSubmit(l))
+	if l.Traits().Subject != launch.Site {
+		fmt.Fprintf(term.Out, "      %s\n", l.FormatCommand("wait"))
+	}
 	return nil
 }
 
@@ -245,7 +249,7 @@ func (c *launchRunFlags) planRun(
 	if s.Needs, err = c.estimateNeeds(cfg, c.Workers, c.launchFlags); err != nil {
 		return cfg, p, project, err
 	}
-	s.HasOwnData = s.Kind == launch.SSHRun && cfg.Clients.OwnData
+	s.HasOwnData = s.Traits().NamesMachines && cfg.Clients.OwnData
 	if project, err = packLaunchedRun(c.Config, cfg, *s); err != nil {
 		return cfg, p, project, err
 	}

@@ -27,7 +27,7 @@ func (a launchArg) withBackend(term console.Terminal, use func(*launch.Launch, l
 	if err != nil {
 		return err
 	}
-	return use(l, l.NewBackend(term))
+	return use(l, newBackend(l, term))
 }
 
 // changeLaunch is withBackend for a command that no other may run beside.
@@ -54,7 +54,7 @@ func startLaunch(ctx context.Context, term console.Terminal, l *launch.Launch, b
 	if err := b.Start(ctx); err != nil {
 		return err
 	}
-	if fmt.Fprintf(term.Out, "%s is started\n", l.Name); l.Kind != launch.KubernetesSite {
+	if fmt.Fprintf(term.Out, "%s is started\n", l.Name); l.Traits().Subject != launch.Site {
 		fmt.Fprintf(term.Out, "next: %s\n", l.FormatCommand("wait"))
 	}
 	return nil
@@ -82,7 +82,7 @@ type launchFetchCmd struct {
 func (c *launchFetchCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
 		state, err := b.Observe(ctx)
-		if err != nil && l.Kind == launch.SlurmRun && ctx.Err() == nil { // its files need no answer from the cluster
+		if err != nil && l.Traits().SharesFiles && ctx.Err() == nil { // its files need no answer from the cluster
 			state, err = launch.State{}, nil
 		}
 		if err == nil {
@@ -119,7 +119,7 @@ func (c *launchFetchCmd) fetchResultsLocked(
 		return "", err
 	}
 	var lacking error // what the folder lacks, although the command succeeds
-	if l.Kind == launch.KubernetesSweep {
+	if l.Traits().Subject == launch.Sweep {
 		if err = b.Fetch(ctx, out, stage); err == nil {
 			fmt.Fprintf(term.Err, "weir: the sweep is in %s\n", out)
 		}
@@ -180,7 +180,7 @@ func (c *launchFetchCmd) reportOutcome(
 	if !l.IsUpdated || outcome != nil || adviseAfterFailedLaunch(l) != "" { // otherwise the logs have the errors that were corrected
 		launch.PrintTrainerErrors(term.Err, out)
 	}
-	if err != nil || l.Kind == launch.KubernetesSweep {
+	if err != nil || l.Traits().Subject == launch.Sweep {
 		return errors.Join(outcome, err)
 	}
 	loaded, err := record.Open(out)
@@ -246,7 +246,7 @@ func (c *launchScaleCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
 		workers, namesMachines := c.Workers, len(c.Add)+len(c.Remove) > 0
 		switch {
-		case l.Kind != launch.SSHRun && (namesMachines || c.Force):
+		case !l.Traits().NamesMachines && (namesMachines || c.Force):
 			return console.Usagef("--add, --remove and --force are for a launch over ssh: use --workers")
 		case namesMachines == (c.Workers != 0):
 			return console.Usagef("give either --workers with at least 1, or over ssh --add and --remove")
@@ -319,7 +319,7 @@ func checkNothingIsLost(ctx context.Context, l *launch.Launch, b launch.Backend)
 		return fmt.Errorf("%w\nif %s was never started, --force removes its folder", err, l.Name)
 	case !hasState:
 		return nil
-	case l.Kind == launch.KubernetesSite:
+	case l.Traits().Subject == launch.Site:
 		return console.Usagef("%s would lose its identity and its privacy accounts: add --force", l.Name)
 	case l.ReadResults().Missing != "":
 		return console.Usagef("%s has results that were not fetched: use %s when these answer, or add --force:\n%s",
@@ -348,7 +348,7 @@ func hasFetchedAll(l *launch.Launch) bool {
 	if !results.IsFinal {
 		return false
 	}
-	if l.Kind == launch.KubernetesSweep {
+	if l.Traits().Subject == launch.Sweep {
 		return runfolder.PathExists(results.Dir, "") // its runs are fetched even if a shard has failed
 	}
 	loaded, err := record.Open(results.Dir)

@@ -11,6 +11,7 @@ import (
 
 	"weir/cli/console"
 	"weir/cli/internal/launch"
+	"weir/cli/internal/launch/ssh"
 	"weir/internal/words"
 )
 
@@ -26,12 +27,12 @@ type stepClusterCmd struct {
 
 // Run runs one command of the script.
 func (c *stepClusterCmd) Run(ctx context.Context, term console.Terminal) error {
-	s := &launch.Script{
-		Hosts:     launch.Hosts{Term: term, Dir: c.Dir, ClusterFile: c.Cluster, Keys: c.Keys, IsDryRun: c.DryRun},
+	s := &ssh.Script{
+		Hosts:     ssh.Hosts{Term: term, Run: launch.RunProgram, Dir: c.Dir, ClusterFile: c.Cluster, Keys: c.Keys, IsDryRun: c.DryRun},
 		HostsFile: c.Hosts, Binary: c.Binary,
 	}
 	for _, line := range c.Process {
-		p, err := launch.ParseProcess(line)
+		p, err := ssh.ParseProcess(line)
 		if err != nil {
 			return err
 		}
@@ -40,13 +41,13 @@ func (c *stepClusterCmd) Run(ctx context.Context, term console.Terminal) error {
 	if len(s.Processes) == 0 {
 		return console.Usagef("only scripts/cluster calls this command")
 	}
-	if err := c.runVerb(ctx, term, s); !errors.Is(err, launch.ErrReported) {
+	if err := c.runVerb(ctx, term, s); !errors.Is(err, ssh.ErrReported) {
 		return err
 	}
 	return errAlreadyReported
 }
 
-func (c *stepClusterCmd) runVerb(ctx context.Context, term console.Terminal, s *launch.Script) error {
+func (c *stepClusterCmd) runVerb(ctx context.Context, term console.Terminal, s *ssh.Script) error {
 	switch c.Verb {
 	case "status":
 		return s.Status(ctx)
@@ -76,14 +77,14 @@ func (c *stepClusterCmd) runVerb(ctx context.Context, term console.Terminal, s *
 }
 
 // readProject loads the config with the overrides among flags, which the hosts file must give every process.
-func (c *stepClusterCmd) readProject(term console.Terminal, flags []string) (launch.ScriptProject, error) {
+func (c *stepClusterCmd) readProject(term console.Terminal, flags []string) (ssh.ScriptProject, error) {
 	sets := slices.Clone(c.Set)
 	for i, flag := range flags {
 		if set, isSet := strings.CutPrefix(flag, "--set="); isSet || i > 0 && flags[i-1] == "--set" {
 			sets = append(sets, set)
 		}
 	}
-	p := launch.ScriptProject{ConfigFile: c.Config, Sets: c.Set, Setup: c.Setup, NamedFiles: c.Named}
+	p := ssh.ScriptProject{ConfigFile: c.Config, Sets: c.Set, Setup: c.Setup, NamedFiles: c.Named}
 	list, err := (&nodesFilesCmd{Config: c.Config, Set: sets, Cluster: c.Cluster, SendTables: c.SendTables}).listFiles(term)
 	if p.Config, p.Files = list.cfg, list.files; err != nil || c.Verb != "start" {
 		return p, err

@@ -12,6 +12,7 @@ import (
 	"weir/cli/console"
 	"weir/cli/internal/display"
 	"weir/cli/internal/launch"
+	"weir/cli/internal/launch/ssh"
 	"weir/config"
 )
 
@@ -45,7 +46,7 @@ func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
 			c.Nodes = 3
 		}
 	}
-	machines, err := launch.ResolveMachines(ctx, c.Machines, c.Nodes)
+	machines, err := ssh.ResolveMachines(ctx, c.Machines, c.Nodes)
 	if err != nil {
 		return err
 	}
@@ -94,7 +95,7 @@ func (c *launchSSHCmd) writeScriptFiles(term console.Terminal, machines []launch
 	dir, file := cmp.Or(c.Out, "."), c.Config
 	plan, err := launch.NewPlan("", c.Nodes, len(machines), cfg.Clients.CountExpected())
 	if err == nil {
-		err = launch.WriteScriptFiles(term, dir, plan, machines)
+		err = ssh.WriteScriptFiles(term, dir, plan, machines)
 	}
 	if err == nil && dir != "." {
 		file, err = filepath.Abs(file)

@@ -9,6 +9,7 @@ import (
 
 	"weir/cli/console"
 	"weir/cli/internal/launch"
+	"weir/cli/internal/launch/slurm"
 	"weir/config"
 	"weir/internal/build"
 )
@@ -133,23 +134,23 @@ func (c *stepReceiveCmd) Run() error {
 }
 
 // withSlurmTask calls use with the launch, and with this process's place in its job.
-func (a launchArg) withSlurmTask(use func(launch.SlurmJob, launch.SlurmTask) error) error {
+func (a launchArg) withSlurmTask(use func(slurm.Job, slurm.Task) error) error {
 	l, err := launch.Open(a.Dir)
 	if err != nil {
 		return err
 	}
-	task, err := launch.ReadSlurmTask()
+	task, err := slurm.ReadTask()
 	if err != nil {
 		return err
 	}
-	return use(launch.SlurmJob{Launch: l}, task)
+	return use(slurm.NewJob(l), task)
 }
 
 type stepProbeCmd struct{ launchArg }
 
 // Run prints the addresses of this task's nodes.
 func (c *stepProbeCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.withSlurmTask(func(j launch.SlurmJob, t launch.SlurmTask) error { return j.ProbeMachine(ctx, term.Out, t) })
+	return c.withSlurmTask(func(j slurm.Job, t slurm.Task) error { return j.ProbeMachine(ctx, term.Out, t) })
 }
 
 type stepPlaceCmd struct{ launchArg }
@@ -158,7 +159,7 @@ type stepPlaceCmd struct{ launchArg }
 func (c *stepPlaceCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, _ launch.Backend) error {
 		defer printStartNote(term, l)
-		return launch.SlurmJob{Launch: l}.PlaceNodes(ctx, os.Stdin)
+		return slurm.NewJob(l).PlaceNodes(ctx, os.Stdin)
 	})
 }
 
@@ -166,7 +167,7 @@ type stepTaskCmd struct{ launchArg }
 
 // Run runs the processes of one task.
 func (c *stepTaskCmd) Run(ctx context.Context) error {
-	return c.withSlurmTask(func(j launch.SlurmJob, t launch.SlurmTask) error { return j.RunTask(ctx, t) })
+	return c.withSlurmTask(func(j slurm.Job, t slurm.Task) error { return j.RunTask(ctx, t) })
 }
 
 type stepEndCmd struct{ launchFetchCmd }
@@ -174,7 +175,7 @@ type stepEndCmd struct{ launchFetchCmd }
 // Run makes the run folder at the end of a job, and gives the job its exit status.
 func (c *stepEndCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
-		job := launch.SlurmJob{Launch: l}
+		job := slurm.NewJob(l)
 		if job.RequeueBrokenJob(ctx) {
 			return nil
 		}

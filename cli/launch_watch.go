@@ -28,7 +28,7 @@ func newLaunchWatcher(dir string, term console.Terminal) (launchWatcher, error) 
 	if err != nil {
 		return launchWatcher{}, err
 	}
-	return launchWatcher{l, l.NewBackend(term)}, nil
+	return launchWatcher{l, newBackend(l, term)}, nil
 }
 
 // formatLaunchProgress returns a run's headline, which always has the run's stated wait.
@@ -81,7 +81,7 @@ func (w launchWatcher) mirrorLogs(ctx context.Context, term console.Terminal, di
 		}
 		var s launch.State
 		var err error
-		if w.launch.Kind != launch.KubernetesSite { // a site never ends
+		if w.launch.Traits().Subject != launch.Site { // a site never ends
 			s, err = w.backend.Observe(ctx)
 		}
 		if err == nil {

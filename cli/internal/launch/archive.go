@@ -14,11 +14,11 @@ import (
 	"weir/internal/atomicfile"
 )
 
-// writeArchive writes a tar archive of files, which maps each name to its path. Equal files give
+// WriteArchive writes a tar archive of files, which maps each name to its path. Equal files give
 // equal bytes.
-func writeArchive(w io.Writer, files map[string]string) error {
+func WriteArchive(w io.Writer, files map[string]string) error {
 	archive := tar.NewWriter(w)
-	for _, name := range listSortedKeys(files) {
+	for _, name := range ListSortedKeys(files) {
 		if err := addFile(archive, name, files[name]); err != nil {
 			return err
 		}
@@ -101,8 +101,8 @@ func IsSameFile(a, b string) bool {
 	return err == nil && secondErr == nil && os.SameFile(first, second)
 }
 
-// pipeData passes what write writes to read, and returns the error that came first.
-func pipeData(write func(io.Writer) error, read func(io.Reader) error) error {
+// PipeData passes what write writes to read, and returns the error that came first.
+func PipeData(write func(io.Writer) error, read func(io.Reader) error) error {
 	r, w := io.Pipe()
 	written := make(chan error, 1)
 	go func() {
@@ -121,4 +121,17 @@ func pipeData(write func(io.Writer) error, read func(io.Reader) error) error {
 		return writeErr
 	}
 	return err
+}
+
+// CopyFile returns a function that writes the content of a file.
+func CopyFile(path string) func(io.Writer) error {
+	return func(w io.Writer) error {
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		_, err = io.Copy(w, f)
+		return err
+	}
 }

@@ -38,16 +38,14 @@ type Backend interface {
 	Delete(ctx context.Context, isForced bool) error
 }
 
-// NewBackend returns the backend of a launch, which reports its progress to term.
-func (l *Launch) NewBackend(term console.Terminal) Backend {
-	switch l.Kind {
-	case SlurmRun:
-		return &slurm{SlurmJob: SlurmJob{l}, term: term}
-	case SSHRun:
-		return &sshBackend{Launch: l, term: term}
-	default:
-		return &kubernetes{Launch: l, term: term, copiedLogBytes: map[string]int{}, reachByPod: map[string]string{}}
-	}
+// Launcher is what the package of a back end provides.
+type Launcher struct {
+	// WriteFiles writes the back end's part of a new launch's folder.
+	WriteFiles func(*Launch, Project) error
+	// FormatSubmit returns the command that submits a new launch.
+	FormatSubmit func(*Launch) string
+	// NewBackend returns the backend of a launch, which reports its progress to the terminal.
+	NewBackend func(*Launch, console.Terminal, Runner) Backend
 }
 
 // Stage is how far a run has come.
@@ -86,22 +84,29 @@ type MissingResults struct{ error }
 
 func (m *MissingResults) Unwrap() error { return m.error }
 
-func wrapMissing(err error) error {
+// WrapMissing makes a *MissingResults of an error that is not nil.
+func WrapMissing(err error) error {
 	if err == nil {
 		return nil
 	}
 	return &MissingResults{err}
 }
 
-// pollInterval is how often a backend asks its cluster, and maxSilence how long it tolerates no answer.
 const (
+	// pollInterval is how often a backend asks its cluster.
 	pollInterval = time.Second
-	maxSilence   = 2 * time.Minute
-	// changeTimeout bounds the wait for processes to start or end. A pod may have to pull a large image.
-	changeTimeout = 15 * time.Minute
+	// MaxSilence is how long a backend tolerates no answer.
+	MaxSilence = 2 * time.Minute
+	// ChangeTimeout bounds the wait for processes to start or end. A pod may have to pull a large image.
+	ChangeTimeout = 15 * time.Minute
+	// SchedulingTimeout is how long a process may wait for a machine or a volume before that is reported.
+	SchedulingTimeout = 20 * time.Second
+	// SignalPollInterval is how often a process looks for a file that another one writes.
+	SignalPollInterval = 250 * time.Millisecond
 )
 
-func awaitDelay(ctx context.Context, d time.Duration) error {
+// AwaitDelay returns after d, or with the error of ctx.
+func AwaitDelay(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
@@ -110,9 +115,9 @@ func awaitDelay(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// undoChange calls undo after a change has failed with cause, even if the user has interrupted it.
-func undoChange(ctx context.Context, cause error, undo func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
+// UndoChange calls undo after a change has failed with cause, even if the user has interrupted it.
+func UndoChange(ctx context.Context, cause error, undo func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ChangeTimeout)
 	defer cancel()
 	if err := undo(ctx); err != nil {
 		return fmt.Errorf("%w\nundoing the change has failed too; start continues the run: %w", cause, err)
@@ -131,7 +136,8 @@ func (l *Launch) FormatCommand(verb string) string {
 	return "weir launch " + verb + " " + words.ShellQuote(l.Dir)
 }
 
-func (l *Launch) refuseFinished() error {
+// RefuseFinished returns the error of a command that would continue a finished run.
+func (l *Launch) RefuseFinished() error {
 	return console.Usagef("%s has finished: fetch it with %s", l.Name, l.FormatCommand("wait"))
 }
 
@@ -142,21 +148,21 @@ func (l *Launch) WithLock(ctx context.Context, term console.Terminal, use func()
 
 // WithFetchLock is WithLock for a fetch. A Slurm job fetches when it ends, which a change waits for.
 func (l *Launch) WithFetchLock(ctx context.Context, term console.Terminal, use func() error) error {
-	if l.Kind == SlurmRun {
+	if l.Traits().SharesFiles {
 		return l.withNamedLock(ctx, term, "fetch", use)
 	}
 	return l.WithLock(ctx, term, use)
 }
 
 func (l *Launch) withNamedLock(ctx context.Context, term console.Terminal, name string, use func() error) error {
-	notes := notePrinter{out: term.Err}
-	return pollUntil(ctx, func() (bool, error) {
+	notes := NotePrinter{Out: term.Err}
+	return PollUntil(ctx, func() (bool, error) {
 		if err := l.reloadFolder(); err != nil { // locking would make a deleted folder again
 			return false, err
 		}
-		lock, err := dirlock.Lock(l.joinPath("locks", name))
+		lock, err := dirlock.Lock(l.JoinPath("locks", name))
 		if errors.Is(err, dirlock.ErrLocked) {
-			notes.printNew("waiting for another command on " + l.Dir)
+			notes.PrintNew("waiting for another command on " + l.Dir)
 			return false, nil
 		} else if err != nil {
 			return false, err

@@ -16,12 +16,11 @@ import (
 	"weir/cli/console"
 )
 
-// runProgram runs ssh, kubectl or a command of Slurm. Its error has what the program has said.
-func runProgram(ctx context.Context, in io.Reader, out io.Writer, name string, args ...string) error {
-	return runProgramWithEnv(ctx, nil, in, out, name, args...)
-}
+// Runner runs ssh, kubectl or a command of Slurm. A nil env is that of this process. Tests replace it.
+type Runner func(ctx context.Context, env []string, in io.Reader, out io.Writer, name string, args ...string) error
 
-func runProgramWithEnv(ctx context.Context, env []string, in io.Reader, out io.Writer, name string, args ...string) error {
+// RunProgram is the Runner of real programs. Its error has what the program has said.
+func RunProgram(ctx context.Context, env []string, in io.Reader, out io.Writer, name string, args ...string) error {
 	var said bytes.Buffer
 	c := exec.CommandContext(ctx, name, args...)
 	c.Env, c.Stdin, c.Stderr, c.WaitDelay = env, in, &said, outputIdleTimeout
@@ -31,7 +30,7 @@ func runProgramWithEnv(ctx context.Context, env []string, in io.Reader, out io.W
 	case errors.Is(err, exec.ErrNotFound):
 		return console.Usagef("%s is not installed, or not on the PATH", name)
 	case err != nil:
-		return fmt.Errorf("%s: %w: %s", name, err, takeLastLines(said.String()))
+		return fmt.Errorf("%s: %w: %s", name, err, TakeLastLines(said.String()))
 	}
 	return nil
 }
@@ -92,30 +91,32 @@ func (o *programOutput) Read(p []byte) (int, error) {
 // maxQuotedLines limits the part of a log that an error repeats.
 const maxQuotedLines = 12
 
-func takeLastLines(text string) string {
+// TakeLastLines returns the end of a log, indented for an error.
+func TakeLastLines(text string) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	return strings.Join(lines[max(0, len(lines)-maxQuotedLines):], "\n    ")
 }
 
-// unreachableError is a failed attempt to ask a cluster.
-type unreachableError struct{ error }
+// UnreachableError is a failed attempt to ask a cluster.
+type UnreachableError struct{ Cause error }
 
-func (e unreachableError) Unwrap() error { return e.error }
+func (e UnreachableError) Error() string { return e.Cause.Error() }
+func (e UnreachableError) Unwrap() error { return e.Cause }
 
-// pollUntil calls check until it is done or fails. A cluster that has answered once may be unreachable
-// for maxSilence.
-func pollUntil(ctx context.Context, check func() (isDone bool, err error)) error {
+// PollUntil calls check until it is done or fails. A cluster that has answered once may be unreachable
+// for MaxSilence.
+func PollUntil(ctx context.Context, check func() (isDone bool, err error)) error {
 	var lastAnswer time.Time
 	for began := time.Now(); ; {
 		isDone, err := check()
 		switch {
-		case !isDone && errors.As(err, new(unreachableError)) && time.Since(lastAnswer) < maxSilence:
+		case !isDone && errors.As(err, new(UnreachableError)) && time.Since(lastAnswer) < MaxSilence:
 		case isDone || err != nil:
 			return err
 		default:
 			lastAnswer = time.Now()
 		}
-		if err := awaitDelay(ctx, chooseWaitInterval(began)); err != nil {
+		if err := AwaitDelay(ctx, chooseWaitInterval(began)); err != nil {
 			return err
 		}
 	}

@@ -69,9 +69,9 @@ func hasOldDigest(old *Launch, b bundle.Bundle) bool {
 
 // readProjectConfig returns the text of the config that the launch's processes get.
 func (l *Launch) readProjectConfig() ([]byte, error) {
-	f, err := os.Open(l.joinPath(projectFile))
+	f, err := os.Open(l.JoinPath(ProjectFile))
 	if err != nil {
-		return config.ReadFile(l.joinPath(projectFolder, record.ConfigFile))
+		return config.ReadFile(l.JoinPath(ProjectFolder, record.ConfigFile))
 	}
 	defer f.Close()
 	unzipped, err := gzip.NewReader(f)

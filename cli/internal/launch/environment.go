@@ -35,8 +35,8 @@ func (e Environment) Validate(hasShell bool) error {
 	return nil
 }
 
-// formatSetup returns lines of shell that prepare the environment, or exit.
-func (e Environment) formatSetup() string {
+// FormatSetup returns lines of shell that prepare the environment, or exit.
+func (e Environment) FormatSetup() string {
 	var text strings.Builder
 	for _, line := range e.Setup {
 		fmt.Fprintf(&text, "eval %s || { printf '%%s\\n' %s >&2; exit 1; }\n", words.ShellQuote(line),
@@ -48,8 +48,8 @@ func (e Environment) formatSetup() string {
 	return text.String()
 }
 
-// formatSecrets returns lines of shell that export this process's values of the secrets.
-func (e Environment) formatSecrets() (string, error) {
+// FormatSecrets returns lines of shell that export this process's values of the secrets.
+func (e Environment) FormatSecrets() (string, error) {
 	var text strings.Builder
 	for _, name := range e.Secrets {
 		if os.Getenv(name) == "" {

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -24,31 +23,24 @@ import (
 // The files of a launch's folder.
 const (
 	SpecFile         = "weir-launch.json"
-	manifestsFile    = "manifests.yaml"
-	jobFile          = "job.sbatch"
-	clusterFile      = "cluster.yaml"
-	keysFolder       = "keys"
-	operatorKeys     = "operator" // in keysFolder
+	ClusterFile      = "cluster.yaml"
+	KeysFolder       = "keys"
+	OperatorKeys     = "operator" // in KeysFolder
 	leftOutFile      = "left-out.txt"
-	projectFile      = "project.tar.gz"
+	ProjectFile      = "project.tar.gz"
 	sourceConfigFile = "source.yaml"
 	resultsFile      = "results.json"
 )
 
+// What the processes have in their launch's folder, on a shared file system or on each machine.
+const (
+	ProjectFolder = "project"
+	StateFolder   = "state"
+	BinaryFile    = "weir"
+)
+
 // DefaultParent holds the folders of launches without --out.
 const DefaultParent = "launches"
-
-// Kind is what a launch starts, and where.
-type Kind string
-
-// The kinds of launches.
-const (
-	KubernetesRun   Kind = "kubernetes"
-	KubernetesSweep Kind = "kubernetes sweep"
-	KubernetesSite  Kind = "kubernetes site"
-	SlurmRun        Kind = "slurm"
-	SSHRun          Kind = "ssh"
-)
 
 // Spec is what the user has asked for. It cannot change under one name.
 type Spec struct {
@@ -79,12 +71,13 @@ type Spec struct {
 	HasOwnData bool      `json:",omitzero"`  // the clients cannot change their machines
 }
 
-// specFormat is the version of the folder. Release 0.5.0 wrote version 1 without a number. Such a launch
+// SpecFormat is the version of the folder. Release 0.5.0 wrote version 1 without a number. Such a launch
 // may run that release's weir, so it must depend on no later step. Up to version 2, Spec.Project also
 // covered weir's own text.
-const specFormat = 3
+const SpecFormat = 3
 
-var errLaterFormat = errors.New("continue with the release of weir that wrote it, or a later one")
+// ErrLaterFormat is the error for a folder that a later release has written.
+var ErrLaterFormat = errors.New("continue with the release of weir that wrote it, or a later one")
 
 // Launch is the content of a launch's folder.
 type Launch struct {
@@ -129,31 +122,31 @@ func ConvertName(run string) (string, error) {
 	return name, nil
 }
 
-// Create makes the folder of a launch, and writes its manifests or its job. It refuses a folder that
+// Create makes the folder of a launch, and has write add the files of its back end. It refuses a folder that
 // holds another launch, and changes nothing in one that holds the same.
-func Create(dir string, s Spec, p Plan, project Project) (*Launch, error) {
+func Create(dir string, s Spec, p Plan, project Project, write func(*Launch, Project) error) (*Launch, error) {
 	s.Project, s.Source = project.digest, project.source
-	l := &Launch{Dir: dir, Format: specFormat, Spec: s, Plan: p, MaxWorkers: len(p.Workers)}
+	l := &Launch{Dir: dir, Format: SpecFormat, Spec: s, Plan: p, MaxWorkers: len(p.Workers)}
 	l.Trainer, l.StartModel = project.trainer, project.startModel
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 { // a folder that cannot be read cannot be written either
 		old, err := Open(dir)
-		if errors.Is(err, errLaterFormat) {
+		if errors.Is(err, ErrLaterFormat) {
 			return nil, err
 		} else if err != nil {
 			return nil, console.Usagef("--out %s: is neither empty nor the folder of a launch", dir)
 		}
 		// No machine has anything of such a launch, which may have come unasked with the files for scripts/cluster.
-		if old.Kind == SSHRun && !old.hasSubmission() {
-			if l.ID = old.ID; s.Kind == KubernetesSite {
+		if old.Traits().NamesMachines && !old.HasSubmission() {
+			if l.ID = old.ID; s.Traits().Subject == Site {
 				l.ID = siteID
 			}
 			if err := old.removeOwnFiles(); err != nil {
 				return nil, err
 			}
-			return l, l.writeFiles(project)
+			return l, l.writeFiles(project, write)
 		}
-		if s.Kind != KubernetesSite || old.Kind != s.Kind || old.Name != s.Name { // a site keeps its state when it changes
-			if old.Format < specFormat && project.isOfOldLaunch != nil && project.isOfOldLaunch(old) {
+		if s.Traits().Subject != Site || old.Kind != s.Kind || old.Name != s.Name { // a site keeps its state when it changes
+			if old.Format < SpecFormat && project.isOfOldLaunch != nil && project.isOfOldLaunch(old) {
 				l.Project = old.Project
 			}
 			if moved := builtin.UnpackAgain(old.Source + "/."); moved != "" && moved == l.Source { // each build has its own folder
@@ -162,15 +155,15 @@ func Create(dir string, s Spec, p Plan, project Project) (*Launch, error) {
 			return old, old.checkUnchanged(l)
 		}
 		l.ID = old.ID
-		return l, l.writeFiles(project)
+		return l, l.writeFiles(project, write)
 	}
-	if l.ID = fmt.Sprintf("%.4x", sha256.Sum256([]byte(rand.Text()))); s.Kind == KubernetesSite {
+	if l.ID = fmt.Sprintf("%.4x", sha256.Sum256([]byte(rand.Text()))); s.Traits().Subject == Site {
 		l.ID = siteID
 	}
 	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o777), os.MkdirAll(dir, 0o700)); err != nil {
 		return nil, err
 	}
-	if err := l.writeFiles(project); err != nil {
+	if err := l.writeFiles(project, write); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	return l, nil
@@ -178,37 +171,28 @@ func Create(dir string, s Spec, p Plan, project Project) (*Launch, error) {
 
 // removeOwnFiles removes what a launch that was never started has written, except its SpecFile.
 func (l *Launch) removeOwnFiles() (err error) {
-	for _, name := range []string{clusterFile, keysFolder, projectFile, sourceConfigFile, record.CodeFile} {
-		err = errors.Join(err, os.RemoveAll(l.joinPath(name)))
+	for _, name := range []string{ClusterFile, KeysFolder, ProjectFile, sourceConfigFile, record.CodeFile} {
+		err = errors.Join(err, os.RemoveAll(l.JoinPath(name)))
 	}
 	return err
 }
 
-func (l *Launch) writeFiles(project Project) error {
-	if err := os.WriteFile(l.joinPath(".gitignore"), []byte("*\n"), 0o600); err != nil { // the folder holds keys
+func (l *Launch) writeFiles(project Project, write func(*Launch, Project) error) error {
+	if err := os.WriteFile(l.JoinPath(".gitignore"), []byte("*\n"), 0o600); err != nil { // the folder holds keys
 		return err
 	}
-	var write func(Project) error
-	switch l.Kind {
-	case SlurmRun:
-		write = SlurmJob{l}.writeSlurmFiles
-	case SSHRun:
-		write = l.writeSSHFiles
-	default:
-		write = l.writeKubernetesFiles
-	}
-	if err := os.WriteFile(l.joinPath(leftOutFile), []byte(strings.Join(append(project.leftOut, ""), "\n")), 0o666); err != nil {
+	if err := os.WriteFile(l.JoinPath(leftOutFile), []byte(strings.Join(append(project.leftOut, ""), "\n")), 0o666); err != nil {
 		return err
 	}
 	if project.sourceConfig != nil {
-		if err := os.WriteFile(l.joinPath(sourceConfigFile), project.sourceConfig, 0o666); err != nil {
+		if err := os.WriteFile(l.JoinPath(sourceConfigFile), project.sourceConfig, 0o666); err != nil {
 			return err
 		}
 	}
-	if err := write(project); err != nil {
+	if err := write(l, project); err != nil {
 		return err
 	}
-	return l.saveLaunch()
+	return l.Save()
 }
 
 // checkUnchanged returns an error unless asked is the launch that the folder holds.
@@ -235,57 +219,45 @@ func (l *Launch) checkUnchanged(asked *Launch) error {
 // Open reads the folder of a launch.
 func Open(dir string) (*Launch, error) {
 	l := &Launch{Dir: dir, Format: 1}
-	text, err := os.ReadFile(l.joinPath(SpecFile))
+	text, err := os.ReadFile(l.JoinPath(SpecFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, console.Usagef("%s: is not a folder that weir launch has made, such as %s/NAME", dir, DefaultParent)
 	}
 	if err == nil {
 		err = json.Unmarshal(text, l)
 	}
-	if l.Format > specFormat { // the number comes first, so it is known even if other fields have changed
-		err = fmt.Errorf("has launch format %d, and this weir reads up to %d: %w", l.Format, specFormat, errLaterFormat)
+	if l.Format > SpecFormat { // the number comes first, so it is known even if other fields have changed
+		err = fmt.Errorf("has launch format %d, and this weir reads up to %d: %w", l.Format, SpecFormat, ErrLaterFormat)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", l.joinPath(SpecFile), err)
+		return nil, fmt.Errorf("%s: %w", l.JoinPath(SpecFile), err)
 	}
 	return l, nil
 }
 
-func (l *Launch) saveLaunch() error {
+// Save writes the launch's SpecFile.
+func (l *Launch) Save() error {
 	text, err := json.MarshalIndent(l)
 	if err != nil {
 		return err
 	}
-	return atomicfile.WriteBytes(l.joinPath(SpecFile), text)
+	return atomicfile.WriteBytes(l.JoinPath(SpecFile), text)
 }
 
-func (l *Launch) joinPath(names ...string) string {
+// JoinPath returns a path in the launch's folder.
+func (l *Launch) JoinPath(names ...string) string {
 	return filepath.Join(append([]string{l.Dir}, names...)...)
 }
 
-func (l *Launch) quotePath(names ...string) string { return words.ShellQuote(l.joinPath(names...)) }
+// QuotePath is JoinPath as a word for a shell.
+func (l *Launch) QuotePath(names ...string) string { return words.ShellQuote(l.JoinPath(names...)) }
 
-// planResize returns a copy of the launch with the named workers.
-func (l *Launch) planResize(names []string) (*Launch, []Move, error) {
+// PlanResize returns a copy of the launch with the named workers.
+func (l *Launch) PlanResize(names []string) (*Launch, []Move, error) {
 	resized := *l
 	next, moves, err := Reassign(l.Plan.Workers, names)
 	resized.Plan.Workers, resized.MaxWorkers = next, max(l.MaxWorkers, len(names))
 	return &resized, moves, err
-}
-
-// PrintNextSteps says how to submit the launch.
-func (l *Launch) PrintNextSteps(out io.Writer) {
-	switch {
-	case l.Kind == SSHRun || l.IsUploaded:
-		fmt.Fprintf(out, "next: %s\n", l.FormatCommand("start"))
-	case l.Kind == SlurmRun:
-		fmt.Fprintf(out, "next: sbatch %s\n", l.quotePath(jobFile))
-	default:
-		fmt.Fprintf(out, "next: kubectl apply -f %s\n", l.quotePath(manifestsFile))
-	}
-	if l.Kind != KubernetesSite {
-		fmt.Fprintf(out, "      %s\n", l.FormatCommand("wait"))
-	}
 }
 
 // Results describes the last fetch of a launch's results.
@@ -303,7 +275,7 @@ type Results struct {
 
 // ReadResults returns what the last fetch has recorded.
 func (l *Launch) ReadResults() (r Results) {
-	if text, err := os.ReadFile(l.joinPath(resultsFile)); err != nil || json.Unmarshal(text, &r) != nil {
+	if text, err := os.ReadFile(l.JoinPath(resultsFile)); err != nil || json.Unmarshal(text, &r) != nil {
 		return Results{}
 	}
 	return r
@@ -318,13 +290,19 @@ func (l *Launch) RecordResults(r Results) (err error) {
 	if err != nil {
 		return err
 	}
-	return atomicfile.WriteBytes(l.joinPath(resultsFile), text)
+	return atomicfile.WriteBytes(l.JoinPath(resultsFile), text)
 }
 
-// reopenResults notes that the run continues, so that an earlier fetch is no longer complete.
-func (l *Launch) reopenResults() error {
+// ReopenResults notes that the run continues, so that an earlier fetch is no longer complete.
+func (l *Launch) ReopenResults() error {
 	if r := l.ReadResults(); r.IsFinal {
 		return l.RecordResults(Results{Dir: r.Dir})
 	}
 	return nil
+}
+
+// Machine is where a worker runs over ssh.
+type Machine struct {
+	Destination string
+	Address     string `json:",omitempty"` // at which the other machines reach its node
 }

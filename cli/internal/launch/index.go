@@ -29,9 +29,10 @@ type indexEntry struct {
 
 func stampFile(info fs.FileInfo) string { return fmt.Sprint(info.Size(), info.ModTime().UnixNano()) }
 
-func hashFile(path string) (string, error) {
+// HashFile returns the SHA-256 of a file.
+func HashFile(path string) (string, error) {
 	digest := sha256.New()
-	err := newFileInput(path).write(digest)
+	err := CopyFile(path)(digest)
 	return fmt.Sprintf("%x", digest.Sum(nil)), err
 }
 
@@ -75,7 +76,7 @@ func installFiles(archive io.Reader, dir string, allowsLinks bool) error {
 }
 
 func moveIfEdited(from, to string, old indexEntry) (indexEntry, error) {
-	digest, err := hashFile(from)
+	digest, err := HashFile(from)
 	info, statErr := os.Stat(from)
 	if err = errors.Join(err, statErr); err != nil || digest == old.Digest {
 		return old, err

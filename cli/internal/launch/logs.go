@@ -15,8 +15,8 @@ import (
 	"weir/worker"
 )
 
-// appendLog adds to the copy of a process's log in dir. Write gets the size of the copy so far.
-func appendLog(dir, id string, write func(w io.Writer, offset int64) error) error {
+// AppendLog adds to the copy of a process's log in dir. Write gets the size of the copy so far.
+func AppendLog(dir, id string, write func(w io.Writer, offset int64) error) error {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
@@ -34,7 +34,8 @@ func appendLog(dir, id string, write func(w io.Writer, offset int64) error) erro
 const (
 	maxTrainerErrors     = 3
 	maxTrainerErrorBytes = 8 << 10
-	maxLogLineBytes      = 1 << 20
+	// MaxLogLineBytes limits what is read of a line.
+	MaxLogLineBytes = 1 << 20
 )
 
 var (
@@ -60,7 +61,7 @@ func PrintTrainerErrors(out io.Writer, dir string) {
 		f.Close()
 		if key := digitsPattern.ReplaceAllString(text, ""); text != "" && !shown[key] {
 			shown[key] = true
-			fmt.Fprintf(out, "weir: warning: the trainer of %s: %s\n", id, maskLines(text))
+			fmt.Fprintf(out, "weir: warning: the trainer of %s: %s\n", id, MaskLines(text))
 		}
 	}
 }
@@ -69,7 +70,7 @@ func PrintTrainerErrors(out io.Writer, dir string) {
 func findLastTrainerError(log io.Reader) string {
 	entry, isInside := "", false
 	lines := bufio.NewScanner(log)
-	for lines.Buffer(nil, maxLogLineBytes); lines.Scan(); {
+	for lines.Buffer(nil, MaxLogLineBytes); lines.Scan(); {
 		if line := logline.Parse(lines.Text()); !line.Time.IsZero() {
 			columns := strings.SplitN(line.Text, "\t", 4) // time, level, logger, and the rest
 			if isInside = len(columns) == 4 && columns[2] == worker.TrainerLogName; isInside {

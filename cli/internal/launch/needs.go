@@ -66,9 +66,9 @@ func NewSiteNeeds(cpus, gpus int) Needs {
 	return Needs{CPUs: cpus, GPUs: gpus, WorkerMemory: int64(1+max(cpus, gpus)) * trainerOverheadBytes >> 20, WorkerDisk: minClaimGiB}
 }
 
-// buildWorkerFlags returns the flags that give a worker its share of a machine. Devices names its GPUs;
+// BuildWorkerFlags returns the flags that give a worker its share of a machine. Devices names its GPUs;
 // if it is empty, they are numbered from 0.
-func (n Needs) buildWorkerFlags(devices []string) (flags []string) {
+func (n Needs) BuildWorkerFlags(devices []string) (flags []string) {
 	if n.Processes > 0 {
 		flags = append(flags, fmt.Sprintf("--processes=%d", n.Processes))
 	}

@@ -19,22 +19,24 @@ import (
 // The functions of this file talk to a run's nodes, from a machine of the cluster.
 
 const (
-	statusTimeout = 15 * time.Second
+	// StatusTimeout limits one query of the nodes.
+	StatusTimeout = 15 * time.Second
 	dialTimeout   = 3 * time.Second
 	// unreachablePrefix begins the output of a failed check. The weir of an earlier release fails
 	// without it, since it has no such step.
 	unreachablePrefix = "reaches no node: "
 )
 
-func buildStopArgs(configPath, clusterPath, keysDir string) []string {
+// BuildStopArgs returns the arguments with which weir ends a run.
+func BuildStopArgs(configPath, clusterPath, keysDir string) []string {
 	return []string{"nodes", "stop", "--config=" + configPath, "--cluster=" + clusterPath, "--keys=" + keysDir}
 }
 
-// queryStatus runs weir status through run, and returns nil if no node answers.
-func queryStatus(
+// QueryStatus runs weir status through run, and returns nil if no node answers.
+func QueryStatus(
 	ctx context.Context, nodes []config.Node, keysDir string, run func(context.Context, io.Writer, ...string) error,
 ) *web.Status {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, StatusTimeout)
 	defer cancel()
 	args, scheme := []string{"status", "--json"}, "http"
 	if keysDir != "" {
@@ -51,7 +53,8 @@ func queryStatus(
 	return &status
 }
 
-func hasJoined(s *web.Status, worker string) bool {
+// HasJoined reports whether a status, which may be nil, lists a worker as present.
+func HasJoined(s *web.Status, worker string) bool {
 	return s != nil && slices.ContainsFunc(s.Workers, func(w web.WorkerStatus) bool { return w.ID == worker && !w.Gone })
 }
 
@@ -74,14 +77,14 @@ func AwaitNodes(ctx context.Context, clusterPath string, timeout time.Duration) 
 		if time.Now().After(deadline) {
 			return errors.New(unreachablePrefix + strings.Join(causes, "; "))
 		}
-		if err := awaitDelay(ctx, signalPollInterval); err != nil {
+		if err := AwaitDelay(ctx, SignalPollInterval); err != nil {
 			return err
 		}
 	}
 }
 
-// findUnreachable returns what AwaitNodes has said in another process that has failed with err, or "".
-func findUnreachable(err error) string {
+// FindUnreachable returns what AwaitNodes has said in another process that has failed with err, or "".
+func FindUnreachable(err error) string {
 	_, why, isFound := strings.Cut(fmt.Sprint(err), unreachablePrefix)
 	if why, _, _ = strings.Cut(why, "\n"); isFound {
 		return unreachablePrefix + why

@@ -29,21 +29,22 @@ type Move struct {
 	Clients  config.ClientIDs
 }
 
-func reverseMoves(moves []Move) (back []Move) {
+// ReverseMoves returns the moves that undo moves.
+func ReverseMoves(moves []Move) (back []Move) {
 	for _, m := range moves {
 		back = append(back, Move{From: m.To, To: m.From, Clients: m.Clients})
 	}
 	return back
 }
 
-// maxNodes is more than any run needs: each further node slows down every commit.
-const maxNodes = 9
+// MaxNodes is more than any run needs: each further node slows down every commit.
+const MaxNodes = 9
 
 // NewPlan divides the clients into equal ranges.
 func NewPlan(prefix string, nodes, workers, clients int) (Plan, error) {
 	p := Plan{Prefix: prefix}
-	if nodes < 1 || nodes > maxNodes {
-		return p, console.Usagef("--nodes %d: must be between 1 and %d", nodes, maxNodes)
+	if nodes < 1 || nodes > MaxNodes {
+		return p, console.Usagef("--nodes %d: must be between 1 and %d", nodes, MaxNodes)
 	}
 	if err := checkWorkerCount(workers, clients); err != nil {
 		return p, err
@@ -56,7 +57,7 @@ func NewPlan(prefix string, nodes, workers, clients int) (Plan, error) {
 		for id := i * clients / workers; id < (i+1)*clients/workers; id++ {
 			own = append(own, uint32(id))
 		}
-		p.Workers = append(p.Workers, config.Worker{ID: p.nameWorker(i), Clients: config.NewClientIDs(own)})
+		p.Workers = append(p.Workers, config.Worker{ID: p.NameWorker(i), Clients: config.NewClientIDs(own)})
 	}
 	return p, nil
 }
@@ -83,12 +84,13 @@ func (p Plan) Check(cfg config.Config) error {
 	return err
 }
 
-func (p Plan) nameWorker(i int) string { return fmt.Sprintf("%sworker-%d", p.Prefix, i) }
+// NameWorker returns the id of the worker with this index.
+func (p Plan) NameWorker(i int) string { return fmt.Sprintf("%sworker-%d", p.Prefix, i) }
 
-// listWorkerNames returns the names of the first n workers.
-func (p Plan) listWorkerNames(n int) (names []string) {
+// ListWorkerNames returns the names of the first n workers.
+func (p Plan) ListWorkerNames(n int) (names []string) {
 	for i := range n {
-		names = append(names, p.nameWorker(i))
+		names = append(names, p.NameWorker(i))
 	}
 	return names
 }
@@ -144,16 +146,16 @@ func formatCluster(nodes []config.Node, workers []config.Worker) []byte {
 // certificateLifetime is the default of weir keys make.
 const certificateLifetime = 730 * 24 * time.Hour
 
-// writeCluster writes a cluster file, and makes or updates its keys.
-func writeCluster(path, keysDir string, nodes []config.Node, workers []config.Worker) error {
+// WriteCluster writes a cluster file, and makes or updates its keys.
+func WriteCluster(path, keysDir string, nodes []config.Node, workers []config.Worker) error {
 	if err := atomicfile.WriteBytes(path, formatCluster(nodes, workers)); err != nil {
 		return err
 	}
-	return updateKeys(path, keysDir)
+	return UpdateKeys(path, keysDir)
 }
 
-// updateKeys makes the keys of a cluster file, or adds and removes those of its changed processes.
-func updateKeys(path, keysDir string) error {
+// UpdateKeys makes the keys of a cluster file, or adds and removes those of its changed processes.
+func UpdateKeys(path, keysDir string) error {
 	cluster, err := config.LoadCluster(path)
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ func TestReassignMovesFewClients(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			next, moves, err := Reassign(p.Workers, p.listWorkerNames(after))
+			next, moves, err := Reassign(p.Workers, p.ListWorkerNames(after))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -36,8 +36,14 @@ type Project struct {
 	// Warning says what the processes may lack.
 	Warning string
 
-	invitation string // of a site; it is a secret, and so no part of the archive
+	Invitation string // of a site; it is a secret, and so no part of the archive
 }
+
+// MaxProjectBytes is the size up to which a project travels in manifests. It spares etcd, which stores every part twice.
+const MaxProjectBytes = 8 << 20
+
+// PodData is where a pod has the claim with the data.
+const PodData = "/data"
 
 // ExcludeFunc reports whether a file below root must stay on this machine.
 type ExcludeFunc func(root, path string) bool
@@ -58,7 +64,7 @@ func PackRun(file string, cfg config.Config, s Spec, isExcluded ExcludeFunc) (Pr
 	if p, isProgram := cfg.Problem.Config.(program.Config); isProgram {
 		root = string(p.Folder)
 	}
-	selection := bundle.Selection{IsShared: s.Kind == SlurmRun, IsExcluded: func(path string) bool { return isExcluded(root, path) }}
+	selection := bundle.Selection{IsShared: s.Traits().SharesFiles, IsExcluded: func(path string) bool { return isExcluded(root, path) }}
 	var warning string
 	if selection.Model, warning, err = findStartModel(string(cfg.Problem.Start), root, s); err != nil {
 		return Project{}, err
@@ -94,7 +100,7 @@ func FindTrainer(cfg config.Config) string {
 // findStartModel returns problem.start if it travels. A file that is missing here may be on the cluster,
 // or under Slurm be written by an earlier job.
 func findStartModel(start, root string, s Spec) (model, warning string, err error) {
-	if start == "" || s.DataClaim != "" && strings.HasPrefix(start, podData+"/") {
+	if start == "" || s.DataClaim != "" && strings.HasPrefix(start, PodData+"/") {
 		return "", "", nil
 	}
 	info, err := os.Stat(start)
@@ -104,22 +110,22 @@ func findStartModel(start, root string, s Spec) (model, warning string, err erro
 		return start, "", nil
 	case err == nil:
 		return "", "", nil
-	case filepath.IsLocal(name) && s.Kind != SlurmRun:
+	case filepath.IsLocal(name) && !s.Traits().SharesFiles:
 		return "", "", console.Usagef("problem.start: %v", err)
 	}
 	return "", "problem.start: this machine has no " + start + ", so the cluster must have it when the run starts", nil
 }
 
-// saveProject writes the compressed archive into the launch's folder, and returns its size.
-func (l *Launch) saveProject(project Project) (int64, error) {
-	err := atomicfile.Write(l.joinPath(projectFile), func(w io.Writer) error {
+// SaveProject writes the compressed archive into the launch's folder, and returns its size.
+func (l *Launch) SaveProject(project Project) (int64, error) {
+	err := atomicfile.Write(l.JoinPath(ProjectFile), func(w io.Writer) error {
 		zip := gzip.NewWriter(w)
 		return errors.Join(project.write(zip), zip.Close())
 	})
 	if err != nil {
 		return 0, err
 	}
-	info, err := os.Stat(l.joinPath(projectFile))
+	info, err := os.Stat(l.JoinPath(ProjectFile))
 	if err != nil {
 		return 0, err
 	}
@@ -135,10 +141,10 @@ func (l *Launch) DescribeLeftOut(project Project) string {
 	// Keys and results are many files in deep folders, and would hide the rest.
 	slices.SortStableFunc(names, func(a, b string) int { return strings.Count(a, "/") - strings.Count(b, "/") })
 	what := "not copied"
-	if l.Kind == SlurmRun {
+	if l.Traits().SharesFiles {
 		what = "only linked, or left out"
 	}
-	return fmt.Sprintf("%s: %s (see %s)", what, maskLines(words.ShortList(names)), l.joinPath(leftOutFile))
+	return fmt.Sprintf("%s: %s (see %s)", what, MaskLines(words.ShortList(names)), l.JoinPath(leftOutFile))
 }
 
 // PackSweep packs a sweep's file, the files of its configs, and what those configs need. All of
@@ -158,7 +164,7 @@ func PackSweep(root, file string, configFiles []string, configs []config.Config,
 		paths = append(paths, filepath.Join(dir, name))
 	}
 	selection := bundle.Selection{
-		MaxBytes: maxProjectBytes, MayLackNamedFiles: true, IsExcluded: func(path string) bool { return isExcluded(root, path) },
+		MaxBytes: MaxProjectBytes, MayLackNamedFiles: true, IsExcluded: func(path string) bool { return isExcluded(root, path) },
 	}
 	var leftOut []string
 	for _, cfg := range configs {
@@ -176,16 +182,22 @@ func PackSweep(root, file string, configFiles []string, configs []config.Config,
 		}
 		files[path.Join(bundle.FilesFolder, filepath.ToSlash(name))] = p
 	}
-	project, err := newProject(root, func(w io.Writer) error { return writeArchive(w, files) })
+	project, err := newProject(root, func(w io.Writer) error { return WriteArchive(w, files) })
 	project.leftOut = slices.Compact(slices.Sorted(slices.Values(leftOut)))
 	return project, err
 }
 
 // PackSite packs a site's policy.
 func PackSite(policy, invitation string) (Project, error) {
-	project, err := newProject("", func(w io.Writer) error { return writeArchive(w, map[string]string{agent.SiteFile: policy}) })
-	project.invitation = invitation
+	project, err := newProject("", func(w io.Writer) error { return WriteArchive(w, map[string]string{agent.SiteFile: policy}) })
+	project.Invitation = invitation
 	return project, err
 }
 
-func listSortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+// ListSortedKeys returns the keys of m in their order.
+func ListSortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+
+// InstallInFolder extracts the project into the launch's own folder, for processes that see it.
+func (l *Launch) InstallInFolder(project Project) error {
+	return PipeData(project.write, func(r io.Reader) error { return installFiles(r, l.JoinPath(ProjectFolder), true) })
+}

@@ -28,7 +28,7 @@ func TestALaunchOfAReleaseCanBeRepeated(t *testing.T) {
 			t.Fatal(err)
 		}
 		old.Source = filepath.Dir(file)
-		if err := old.saveLaunch(); err != nil {
+		if err := old.Save(); err != nil {
 			t.Fatal(err)
 		}
 		for _, sets := range [][]string{nil, {"seed=2"}, {"seed=1"}} {
@@ -40,7 +40,7 @@ func TestALaunchOfAReleaseCanBeRepeated(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := Create(dir, old.Spec, old.Plan, project); (err == nil) != (sets == nil) {
+			if _, err := Create(dir, old.Spec, old.Plan, project, nil); (err == nil) != (sets == nil) {
 				t.Errorf("%s with the changes %q: %v", release, sets, err)
 			}
 		}
@@ -106,7 +106,7 @@ func TestWhatTravelsAndWhatComesBack(t *testing.T) {
 			t.Fatalf("%s leaves out %v: %v", kind, project.leftOut, err)
 		}
 		dir := t.TempDir()
-		if err := pipeData(project.write, func(r io.Reader) error { return installFiles(r, dir, true) }); err != nil {
+		if err := PipeData(project.write, func(r io.Reader) error { return installFiles(r, dir, true) }); err != nil {
 			t.Fatal(err)
 		}
 		copied, saved, private := map[string]string{}, map[string]string{}, map[string]string{}
@@ -115,13 +115,13 @@ func TestWhatTravelsAndWhatComesBack(t *testing.T) {
 		if err = errors.Join(err, noOutputs, addTree(copied, "", dir, nil)); err != nil ||
 			copied["start.safetensors"] != string(there.Problem.Start) ||
 			copied["files/nested/lib/net.py"] == "" || copied["files/pkg/__init__.py"] == "" || copied["files/.env"] != "" {
-			t.Errorf("%s copies %v: %v", kind, listSortedKeys(copied), err)
+			t.Errorf("%s copies %v: %v", kind, ListSortedKeys(copied), err)
 		}
 		writeTestFiles(t, dir, map[string]string{"files/final.pt": "result"})
 		past := time.Unix(1e9, 0) // as after a copy that keeps the time
 		err = errors.Join(os.Chtimes(dir+"/files/final.pt", past, past), addSavedFiles(saved, "w", dir, false),
 			addSavedFiles(private, "w", dir, true))
-		if got := fmt.Sprint(listSortedKeys(saved), listSortedKeys(private)); err != nil || got != "[files/w/final.pt] [files/w.withheld]" {
+		if got := fmt.Sprint(ListSortedKeys(saved), ListSortedKeys(private)); err != nil || got != "[files/w/final.pt] [files/w.withheld]" {
 			t.Errorf("%s fetches %s: %v", kind, got, err)
 		}
 	}
@@ -136,14 +136,14 @@ func TestAnUpdateAppliesOnlyTheUsersEdits(t *testing.T) {
 	send := func() Project {
 		project, packErr := PackRun(root+"/run.yaml", cfg, Spec{}, func(_, _ string) bool { return false })
 		if err = errors.Join(err, packErr); err == nil {
-			err = pipeData(project.write, func(r io.Reader) error { return installFiles(r, there, false) })
+			err = PipeData(project.write, func(r io.Reader) error { return installFiles(r, there, false) })
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		return project
 	}
-	l, err := Create(t.TempDir(), Spec{Kind: SlurmRun, Nodes: 1}, Plan{}, send())
+	l, err := Create(t.TempDir(), Spec{Kind: SlurmRun, Nodes: 1}, Plan{}, send(), func(*Launch, Project) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +162,7 @@ func TestAnUpdateAppliesOnlyTheUsersEdits(t *testing.T) {
 		}
 	}
 	saved := map[string]string{}
-	if err := addSavedFiles(saved, "w", there, false); err != nil || fmt.Sprint(listSortedKeys(saved)) != "[files/w/best.pt files/w/log.txt]" {
+	if err := addSavedFiles(saved, "w", there, false); err != nil || fmt.Sprint(ListSortedKeys(saved)) != "[files/w/best.pt files/w/log.txt]" {
 		t.Errorf("the trainer's files are %v: %v", saved, err)
 	}
 }

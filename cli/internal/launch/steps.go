@@ -64,7 +64,7 @@ func hasFinishedRecord(dir string) bool {
 // AwaitRecord gives the node of a folder some time to write its record: the workers end first.
 func AwaitRecord(ctx context.Context, dir string, timeout time.Duration) {
 	for deadline := time.Now().Add(timeout); !hasFinishedRecord(dir) && time.Now().Before(deadline); {
-		if awaitDelay(ctx, signalPollInterval) != nil {
+		if AwaitDelay(ctx, SignalPollInterval) != nil {
 			return
 		}
 	}
@@ -94,9 +94,9 @@ func HandOverClients(w io.Writer, dir string, clients config.ClientIDs) error {
 	return newSender(w).finish(files, false)
 }
 
-// writeOrigin notes where the processes have the project, so that the fetched config refers to the
+// WriteOrigin notes where the processes have the project, so that the fetched config refers to the
 // files on this machine.
-func (l *Launch) writeOrigin(dir, owner, projectDir string) error {
+func (l *Launch) WriteOrigin(dir, owner, projectDir string) error {
 	if err := os.MkdirAll(filepath.Join(dir, local.FetchedFolder), 0o777); err != nil {
 		return err
 	}
@@ -108,4 +108,16 @@ func (l *Launch) writeOrigin(dir, owner, projectDir string) error {
 	}
 	text := path.Join(projectDir, bundle.FilesFolder) + "\n" + l.Source + "\n"
 	return os.WriteFile(filepath.Join(dir, local.FetchedFolder, owner+".origin"), []byte(text), 0o666)
+}
+
+// RecordTimeouts say how long a node may take for its record, after the workers have ended.
+var RecordTimeouts = map[Stage]time.Duration{Failed: 3 * time.Second, Finished: 5 * time.Minute}
+
+// WriteSavedFiles archives the files that trainers have written into a project which they share.
+func WriteSavedFiles(w io.Writer, projectDir string, isPrivate bool) error {
+	saved := map[string]string{}
+	if err := addSavedFiles(saved, ProjectFolder, projectDir, isPrivate); err != nil {
+		return err
+	}
+	return newSender(w).finish(saved, true)
 }

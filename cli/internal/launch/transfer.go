@@ -52,7 +52,7 @@ func (s *sender) addBytes(name string, content []byte) error {
 // finish adds files, which maps each name to its path, and ends the transfer. With mayVanish it skips a file
 // that a running process has removed meanwhile.
 func (s *sender) finish(files map[string]string, mayVanish bool) error {
-	for _, name := range listSortedKeys(files) {
+	for _, name := range ListSortedKeys(files) {
 		if err := addFile(s.archive, name, files[name]); err == nil {
 			s.entries++
 		} else if !mayVanish || !errors.Is(err, fs.ErrNotExist) {
@@ -136,16 +136,16 @@ func ExtractArchive(r io.Reader, dir string) error {
 	return err
 }
 
-// fetchArchive extracts into dir the transfer that send writes.
-func fetchArchive(send func(io.Writer) error, dir string) error {
-	return pipeData(send, func(r io.Reader) error { return ExtractArchive(r, dir) })
+// FetchArchive extracts into dir the transfer that send writes.
+func FetchArchive(send func(io.Writer) error, dir string) error {
+	return PipeData(send, func(r io.Reader) error { return ExtractArchive(r, dir) })
 }
 
-// verifyInTransit returns a sender that fails if the archive of send is incomplete. Its receiver may be
+// VerifyInTransit returns a sender that fails if the archive of send is incomplete. Its receiver may be
 // tar, or the weir of a release that verifies nothing.
-func verifyInTransit(send func(io.Writer) error) func(io.Writer) error {
+func VerifyInTransit(send func(io.Writer) error) func(io.Writer) error {
 	return func(w io.Writer) error {
-		return pipeData(send, func(r io.Reader) error {
+		return PipeData(send, func(r io.Reader) error {
 			return readArchive(io.TeeReader(r, w), func(*tar.Header, io.Reader) error { return nil })
 		})
 	}

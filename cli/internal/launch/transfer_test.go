@@ -26,7 +26,7 @@ func TestAnArchiveThatIsCutOrChangedChangesNoFile(t *testing.T) {
 	for at := range whole.Len() + 1 {
 		cut, changed := whole.Bytes()[:at], bytes.Clone(whole.Bytes())
 		isWhole := at == whole.Len() || at == archiveBytes
-		if err := verifyInTransit(newTextInput(string(cut)).write)(io.Discard); (err == nil) != isWhole {
+		if err := VerifyInTransit(sendText(string(cut)))(io.Discard); (err == nil) != isWhole {
 			t.Fatalf("%d of %d bytes: %v", at, whole.Len(), err)
 		}
 		if at%256 != 0 || at == archiveBytes || at == whole.Len() {
@@ -67,7 +67,7 @@ func TestASlowReceiverGetsAllOutput(t *testing.T) {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
 			var out stallingWriter
-			if err := runProgram(t.Context(), nil, &out, "sh", "-c", "head -c 60000 /dev/zero"+rest); err != nil || out.bytes != 60000 {
+			if err := RunProgram(t.Context(), nil, nil, &out, "sh", "-c", "head -c 60000 /dev/zero"+rest); err != nil || out.bytes != 60000 {
 				t.Errorf("%d bytes have arrived: %v", out.bytes, err)
 			}
 		})
@@ -82,7 +82,7 @@ func FuzzReadArchive(f *testing.F) {
 	}
 	f.Add(seed.String())
 	f.Fuzz(func(t *testing.T, text string) {
-		if verifyInTransit(newTextInput(text).write)(io.Discard) == nil && !strings.Contains(text, strings.Repeat("\x00", 1024)) {
+		if VerifyInTransit(sendText(text))(io.Discard) == nil && !strings.Contains(text, strings.Repeat("\x00", 1024)) {
 			t.Error("an archive without its end is accepted")
 		}
 	})
@@ -105,5 +105,12 @@ func TestEachClientGetsTheStateOfItsOwnWorker(t *testing.T) {
 		if got, _ := os.ReadFile(dir + "/state/" + name + ".state"); string(got) != want {
 			t.Errorf("%s has %q, want %q", name, got, want)
 		}
+	}
+}
+
+func sendText(text string) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := io.WriteString(w, text)
+		return err
 	}
 }

@@ -19,8 +19,10 @@ import (
 )
 
 const (
-	// unpackedMarker exists in a project's folder once that is complete. It has the archive's digest.
-	unpackedMarker = ".unpacked"
+	// PartPrefix begins the names of the files into which a project is split.
+	PartPrefix = "part-"
+	// UnpackedMarker exists in a project's folder once that is complete. It has the archive's digest.
+	UnpackedMarker = ".unpacked"
 	// savedFilesFolder is the part of a fetched run folder that has each worker's own files.
 	savedFilesFolder = "files"
 	// withheldSuffix ends an empty file in savedFilesFolder that stands for the files of a private run.
@@ -29,7 +31,7 @@ const (
 
 // UnpackProject extracts the project whose parts lie in partsDir, unless dir has it already.
 func UnpackProject(partsDir, dir string) error {
-	parts, err := filepath.Glob(filepath.Join(partsDir, partPrefix+"*"))
+	parts, err := filepath.Glob(filepath.Join(partsDir, PartPrefix+"*"))
 	var packed []byte
 	for _, part := range parts {
 		b, readErr := os.ReadFile(part)
@@ -38,7 +40,7 @@ func UnpackProject(partsDir, dir string) error {
 	if err != nil {
 		return err
 	}
-	old, _ := os.ReadFile(filepath.Join(dir, unpackedMarker)) // the marker is missing at the first start
+	old, _ := os.ReadFile(filepath.Join(dir, UnpackedMarker)) // the marker is missing at the first start
 	if bytes.Equal(old, fmt.Appendf(nil, "%x", sha256.Sum256(packed))) {
 		return nil
 	}
@@ -55,13 +57,13 @@ func ReceiveProject(packed io.Reader, dir string) error {
 	if err != nil {
 		return fmt.Errorf("unpacking the project into %s: %w", dir, err)
 	}
-	return atomicfile.WriteBytes(filepath.Join(dir, unpackedMarker), fmt.Appendf(nil, "%x", digest.Sum(nil)))
+	return atomicfile.WriteBytes(filepath.Join(dir, UnpackedMarker), fmt.Appendf(nil, "%x", digest.Sum(nil)))
 }
 
 // AwaitProject returns when another process has received the project into dir. An empty digest matches any project.
 func AwaitProject(ctx context.Context, dir, digest string) error {
-	return pollUntil(ctx, func() (bool, error) {
-		marker, err := os.ReadFile(filepath.Join(dir, unpackedMarker))
+	return PollUntil(ctx, func() (bool, error) {
+		marker, err := os.ReadFile(filepath.Join(dir, UnpackedMarker))
 		return err == nil && strings.HasPrefix(string(marker), digest), nil
 	})
 }

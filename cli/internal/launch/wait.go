@@ -15,25 +15,26 @@ import (
 	"weir/coordinator/web"
 )
 
-// notePrinter prints each note when it appears, and not again while it lasts.
-type notePrinter struct {
-	out  io.Writer
+// NotePrinter prints each note when it appears, and not again while it lasts.
+type NotePrinter struct {
+	Out  io.Writer
 	last []string
 }
 
-func (p *notePrinter) printNew(notes ...string) {
+// PrintNew prints the notes that the last call lacked.
+func (p *NotePrinter) PrintNew(notes ...string) {
 	var keys []string
 	for _, note := range notes {
 		key := durationPattern.ReplaceAllString(note, "")
 		if keys = append(keys, key); !slices.Contains(p.last, key) {
-			fmt.Fprintf(p.out, "weir: %s\n", maskLines(note))
+			fmt.Fprintf(p.Out, "weir: %s\n", MaskLines(note))
 		}
 	}
 	p.last = keys
 }
 
-// maskLines keeps text from other machines from moving the cursor.
-func maskLines(text string) string {
+// MaskLines keeps text from other machines from moving the cursor.
+func MaskLines(text string) string {
 	lines := strings.Split(strings.ReplaceAll(text, "\t", "  "), "\n")
 	for i := range lines {
 		lines[i] = display.ReplaceUnprintable(strings.ReplaceAll(lines[i], "\t", " ")) // logs have tabs
@@ -41,17 +42,17 @@ func maskLines(text string) string {
 	return strings.Join(lines, "\n")
 }
 
-// maxWaitInterval is the time between two observations of a long run.
-const maxWaitInterval = 15 * time.Second
+// MaxWaitInterval is the time between two observations of a long run.
+const MaxWaitInterval = 15 * time.Second
 
 // chooseWaitInterval spares the cluster during a long run, and adds little to a short one.
 func chooseWaitInterval(began time.Time) time.Duration {
-	return min(pollInterval+time.Since(began)/20, maxWaitInterval)
+	return min(pollInterval+time.Since(began)/20, MaxWaitInterval)
 }
 
 // Wait shows a launch's progress until its run has ended. The error is a *Failure if it has not ended well.
 func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, formatProgress func(web.Status) string) error {
-	notes := notePrinter{out: term.Err}
+	notes := NotePrinter{Out: term.Err}
 	var lastAnswer, lastLine time.Time
 	hasShownErrors := false
 	for began := time.Now(); ; {
@@ -59,7 +60,7 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case errors.As(err, new(unreachableError)) && time.Since(lastAnswer) < maxSilence:
+		case errors.As(err, new(UnreachableError)) && time.Since(lastAnswer) < MaxSilence:
 			s.Notes = []string{err.Error()}
 		case err != nil:
 			return err
@@ -70,23 +71,23 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 			for _, alarm := range s.Status.Alarms {
 				if s.Notes = append(s.Notes, alarm.Text); alarm.Kind == web.FailingClient && !hasShownErrors && s.Stage == Running {
 					hasShownErrors = true
-					printCurrentTrainerErrors(ctx, term.Err, b.CopyLogs)
+					PrintCurrentTrainerErrors(ctx, term.Err, b.CopyLogs)
 				}
 			}
-		} else if len(s.Notes) == 0 && s.Stage == Running && l.Nodes > 0 && time.Since(began) > schedulingTimeout &&
-			time.Since(lastLine) > 2*maxWaitInterval {
+		} else if len(s.Notes) == 0 && s.Stage == Running && l.Nodes > 0 && time.Since(began) > SchedulingTimeout &&
+			time.Since(lastLine) > 2*MaxWaitInterval {
 			s.Notes = []string{"no node answers: see weir logs " + display.ShellQuote(l.Dir)}
 		}
-		switch notes.printNew(s.Notes...); {
+		switch notes.PrintNew(s.Notes...); {
 		case s.Stage == Failed:
-			return &Failure{maskLines(s.Why)}
+			return &Failure{Why: MaskLines(s.Why)}
 		case s.Stage == Finished:
 			return nil
 		case s.Status != nil && time.Since(lastLine) >= display.ProgressLineInterval:
 			lastLine = time.Now()
 			fmt.Fprintf(term.Err, "%s: %s\n", l.Name, display.ReplaceUnprintable(formatProgress(*s.Status)))
 		}
-		if err := awaitDelay(ctx, chooseWaitInterval(began)); err != nil {
+		if err := AwaitDelay(ctx, chooseWaitInterval(began)); err != nil {
 			return err
 		}
 	}
@@ -106,7 +107,8 @@ func (l *Launch) observeSettled(ctx context.Context, term console.Terminal, b Ba
 	return s, err
 }
 
-func printCurrentTrainerErrors(ctx context.Context, out io.Writer, copyLogs func(context.Context, string) error) {
+// PrintCurrentTrainerErrors is PrintTrainerErrors for the logs that copyLogs brings.
+func PrintCurrentTrainerErrors(ctx context.Context, out io.Writer, copyLogs func(context.Context, string) error) {
 	dir, err := os.MkdirTemp("", "weir-logs-")
 	if err != nil {
 		return

@@ -1,0 +1,402 @@
+package ssh
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"weir/cli/internal/launch"
+
+	"weir/cli/console"
+	"weir/cli/local"
+	"weir/internal/build"
+	"weir/internal/words"
+	"weir/record"
+)
+
+// Launcher launches over ssh.
+var Launcher = launch.Launcher{
+	WriteFiles:   func(l *launch.Launch, p launch.Project) error { return layout{l}.writeFiles(p) },
+	FormatSubmit: func(l *launch.Launch) string { return l.FormatCommand("start") },
+	NewBackend: func(l *launch.Launch, term console.Terminal, run launch.Runner) launch.Backend {
+		return &backend{layout: layout{l}, run: run, term: term}
+	},
+}
+
+// layout is a launch as ssh has it: which process runs on which machine.
+type layout struct{ *launch.Launch }
+
+// backend is the Backend that runs a launch on Hosts, in a folder of its own on each machine.
+type backend struct {
+	layout
+	run              launch.Runner
+	term             console.Terminal
+	lingering, stuck stopwatch
+}
+
+// remoteParent holds the folders of launches in a machine's home folder.
+const remoteParent = "weir-launches"
+
+// listHostProcesses returns the nodes, and every worker that the run has had.
+func (l layout) listHostProcesses() (all []Process) {
+	flags := launch.AddResumeFlag(l.Launch, "--job")
+	if path.IsAbs(l.Data) {
+		flags = append(flags, "--data="+l.Data)
+	} else if l.Data != "" {
+		flags = append(flags, "--data="+path.Join("../..", strings.TrimPrefix(l.Data, "~/")))
+	}
+	for i, id := range l.Plan.Nodes {
+		all = append(all, Process{nodeRole, id, l.Machines[i].Destination, slices.Clip(flags)})
+	}
+	for i, m := range slices.Concat(l.Machines, l.AddedMachines) {
+		all = append(all, Process{workerRole, l.Plan.NameWorker(i), m.Destination, slices.Concat(flags, l.Needs.BuildWorkerFlags(nil))})
+	}
+	return all
+}
+
+func (l layout) listWorkerIDs() (ids []string) {
+	for _, w := range l.Plan.Workers {
+		ids = append(ids, w.ID)
+	}
+	return ids
+}
+
+func (s *backend) newHosts(l layout) *Hosts {
+	isRemoved := func(p Process) bool { return p.Role == workerRole && !slices.Contains(l.listWorkerIDs(), p.ID) }
+	return &Hosts{
+		Term: console.Terminal{Out: io.Discard, Err: s.term.Err}, Run: s.run,
+		Processes: slices.DeleteFunc(l.listHostProcesses(), isRemoved),
+		Dir:       remoteParent + "/" + l.Name + "-" + l.ID, ClusterFile: l.JoinPath(launch.ClusterFile), Keys: l.JoinPath(launch.KeysFolder),
+		runDir: launch.StateFolder,
+		settings: hostSettings{
+			Config: launch.ProjectFolder + "/" + record.ConfigFile, Trainer: l.Trainer, Source: l.Source, IsPrivate: l.IsPrivate,
+			Environment: l.Environment,
+		},
+	}
+}
+
+// inspectLaunch returns the state of the present processes, or an error if none was ever started.
+func (s *backend) inspectLaunch(ctx context.Context) (*Hosts, inspection, error) {
+	h := s.newHosts(s.layout)
+	if !s.HasSubmission() {
+		return h, nil, console.Usagef("%s has not been started: %s", s.Name, s.FormatCommand("start"))
+	}
+	return h, h.inspectProcesses(ctx, h.Processes), ctx.Err()
+}
+
+// installProject gives a machine weir and the project, unless it has them. If the machine has this build of weir, as from the
+// same wheel, it uses that, and so may have another system than this one.
+func (s *backend) installProject(ctx context.Context, machine string) error {
+	h := s.newHosts(s.layout)
+	var out strings.Builder
+	err := h.runAfterSetup(ctx, machine, &out, "umask 077; mkdir -p "+h.Dir+"; "+h.inDir(fmt.Sprintf(
+		`if grep -qs '^%s' %s/%s; then echo has-project; elif w=$(command -v weir) && [ "$("$w" launch step build)" = %s ]; then `+
+			`rm -f weir; { ln -L "$w" weir || cp "$w" weir; } && echo has-weir; fi`, s.UpdateDigest, launch.ProjectFolder, launch.UnpackedMarker,
+		words.ShellQuote(build.Version()))))
+	if err != nil || strings.Contains(out.String(), "has-project") {
+		return err
+	}
+	if !strings.Contains(out.String(), "has-weir") {
+		self, err := os.Executable()
+		if err == nil {
+			err = h.sendFile(ctx, machine, newFileInput(self), launch.BinaryFile, "755")
+		}
+		if err != nil {
+			return err
+		}
+		if err := h.runRemotely(ctx, machine, nil, nil, h.inDir("./weir launch step build")); err != nil {
+			return fmt.Errorf("%w\nthis machine's weir does not run there: install %s there, and put it on the PATH with --setup", err,
+				build.Version())
+		}
+	}
+	return h.runRemotely(ctx, machine, newFileInput(s.JoinPath(launch.ProjectFile)), nil, h.inDir("./weir launch step install "+launch.ProjectFolder))
+}
+
+// Start implements launch.Backend. A run that has begun continues on the machines that answer.
+func (s *backend) Start(ctx context.Context) error {
+	if _, err := s.FormatSecrets(); err != nil {
+		return err
+	}
+	h, isNew := s.newHosts(s.layout), !s.HasSubmission()
+	in := h.inspectProcesses(ctx, h.Processes)
+	processes := in.selectProcesses(isAnswering)
+	if in.findOutcome() != "" {
+		return s.RefuseFinished()
+	}
+	if err := in.findInPhases(phaseUnreachable); err != nil && (isNew || len(selectRole(processes, nodeRole)) <= s.Nodes/2) {
+		return err
+	}
+	(&launch.NotePrinter{Out: s.term.Err}).PrintNew(in.listInPhases(phaseUnreachable)...)
+	if err := h.checkEnvironment(ctx, processes); err != nil {
+		return err
+	}
+	err := s.installAndStart(ctx, h, processes)
+	if err == nil {
+		return nil
+	}
+	return launch.UndoChange(ctx, err, func(ctx context.Context) error {
+		started := in.selectProcesses(func(p processState) bool { return isAnswering(p) && !isAlive(p) })
+		if err := h.stopProcesses(ctx, started, io.Discard); err != nil || !isNew || h.inspectProcesses(ctx, processes).hasVersion() {
+			return err
+		}
+		if err := s.Delete(ctx, false); err != nil {
+			return err
+		}
+		return os.RemoveAll(s.JoinPath(launch.SubmissionFile))
+	})
+}
+
+func (s *backend) installAndStart(ctx context.Context, h *Hosts, processes []Process) error {
+	if err := cmp.Or(s.SaveSubmission(launch.Submission{}), s.ReopenResults(), s.writeCluster()); err != nil {
+		return err
+	}
+	for _, own := range groupByMachine(processes) {
+		if err := s.installProject(ctx, own[0].Machine); err != nil {
+			return err
+		}
+	}
+	if err := h.sendCluster(ctx, processes); err != nil {
+		return err
+	}
+	if err := h.startProcesses(ctx, processes); err != nil {
+		return err
+	}
+	return h.awaitWorkers(ctx, processes)
+}
+
+// Pause implements launch.Backend.
+func (s *backend) Pause(ctx context.Context) error {
+	h, in, err := s.inspectLaunch(ctx)
+	if err != nil {
+		return err
+	}
+	(&launch.NotePrinter{Out: s.term.Err}).PrintNew(in.listInPhases(phaseUnreachable)...)
+	if len(in.selectProcesses(isAnswering)) == 0 {
+		return errors.New("no machine answers, so nothing is paused")
+	}
+	return h.stopProcesses(ctx, in.selectProcesses(isAlive), io.Discard)
+}
+
+// Observe implements launch.Backend. A run continues while it has a worker and a majority of its nodes.
+func (s *backend) Observe(ctx context.Context) (launch.State, error) {
+	h, in, err := s.inspectLaunch(ctx)
+	if err != nil {
+		return launch.State{}, err
+	}
+	state := launch.State{Status: h.readStatus(ctx, in), Notes: in.listInPhases(phaseUnreachable, phaseSaving)}
+	resume := "\ncontinue with " + s.FormatCommand("start")
+	hasEnded, isIdle := in.findOutcome() != "", len(in.selectProcesses(isAlive)) == 0
+	isEnding := in.findInPhases(phaseSaving, phaseFinished) != nil
+	isStuck := !hasEnded && !isEnding && (in.countAlive(workerRole) == 0 || in.countAlive(nodeRole) <= s.Nodes/2)
+	lingerTime := s.lingering.measureDuration(hasEnded && in.findInPhases(phaseSaving) == nil)
+	stuckTime := s.stuck.measureDuration(isStuck || isIdle)
+	switch failure := in.findInPhases(phaseFailed); {
+	case hasEnded && (isIdle || lingerTime > lingerTimeout):
+		if state.Stage = launch.Finished; in.hasBrokenWorker() && !in.hasRunFailed() { // the record says why a run has failed
+			state.Stage, state.Why = launch.Failed, failure.Error()
+		}
+	case hasEnded || state.Status != nil && state.Status.Stopped != "":
+		if lingerTime > launch.MaxWaitInterval {
+			state.Notes = append(state.Notes,
+				"the run has ended; waiting up to a minute for "+words.ShortList(listIDs(in.selectProcesses(isAlive))))
+		}
+	case failure != nil && (isStuck || in.hasBrokenWorker()):
+		state.Stage, state.Why = launch.Failed, failure.Error()+resume
+	case isIdle && in.findInPhases(phaseStopped) != nil:
+		state.Stage, state.Why = launch.Failed, s.Name+" is paused: continue with "+s.FormatCommand("start")
+	case isStuck && in.findInPhases(phaseUnreachable) == nil || stuckTime > launch.MaxSilence:
+		state.Stage, state.Why = launch.Failed, "the run lacks a worker or a majority of its nodes"+resume
+		fallthrough
+	default:
+		if in.findInPhases(phaseUnreachable) != nil {
+			state.Notes = append(state.Notes, fmt.Sprintf("when a machine is back: %s; if it is lost: %s --remove MACHINE --force",
+				s.FormatCommand("start"), s.FormatCommand("scale")))
+		}
+		for _, p := range in {
+			if phase, _ := in.describeProcess(p); phase >= phaseStopped {
+				state.Notes = append(state.Notes, fmt.Sprintf("%s on %s does not run: %s starts it", p.ID, p.Machine,
+					s.FormatCommand("start")))
+			}
+		}
+	}
+	return state, nil
+}
+
+// StopRun implements launch.Backend.
+func (s *backend) StopRun(ctx context.Context) error {
+	h, in, err := s.inspectLaunch(ctx)
+	if err != nil {
+		return err
+	}
+	nodes := selectRole(in.selectProcesses(isAlive), nodeRole)
+	if len(nodes) == 0 {
+		return fmt.Errorf("no node of %s runs: %s says more", s.Name, s.FormatCommand("wait"))
+	}
+	if err := h.sendKeys(ctx, nodes[0].Machine, launch.OperatorKeys); err != nil {
+		return err
+	}
+	keysDir := launch.KeysFolder + "/" + launch.OperatorKeys
+	command := fmt.Sprintf("trap 'rm -r %s' EXIT; ./weir %s", keysDir,
+		quoteWords(launch.BuildStopArgs(h.settings.Config, launch.ClusterFile, keysDir)...))
+	return h.runRemotely(ctx, nodes[0].Machine, nil, s.term.Out, h.inDir(command))
+}
+
+// Fetch implements launch.Backend. The record of one node is enough.
+func (s *backend) Fetch(ctx context.Context, dir string, _ launch.Stage) error {
+	h := s.newHosts(s.layout)
+	return launch.WrapMissing(h.visitMachines(s.listHostProcesses(), io.Discard, func(machine string, own []Process, _ io.Writer) error {
+		var there strings.Builder
+		err := h.runRemotely(ctx, machine, nil, &there, h.inDir("pwd"))
+		if err == nil {
+			err = cmp.Or(s.WriteOrigin(dir, own[0].ID, path.Join(strings.TrimSpace(there.String()), launch.ProjectFolder)),
+				h.copyLogs(ctx, own, filepath.Join(dir, local.FetchedFolder)))
+		}
+		for _, p := range own {
+			command := fmt.Sprintf("./weir launch step results %s %s/%[1]s --private", p.ID, launch.StateFolder)
+			if p.Role == workerRole {
+				command += fmt.Sprintf("=%t --project=%s", s.IsPrivate, launch.ProjectFolder)
+			}
+			if err == nil {
+				err = launch.FetchArchive(h.newRemoteInput(ctx, machine, command).write, dir)
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", strings.Join(listIDs(own), ", "), err)
+		}
+		return nil
+	}))
+}
+
+// CopyLogs implements launch.Backend.
+func (s *backend) CopyLogs(ctx context.Context, dir string) error {
+	return launch.WrapMissing(s.newHosts(s.layout).copyLogs(ctx, s.listHostProcesses(), dir))
+}
+
+// Scale implements launch.Backend.
+func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
+	resized, moves, err := s.planMachines(r)
+	if _, secretsErr := s.FormatSecrets(); err != nil || secretsErr != nil {
+		return cmp.Or(err, secretsErr)
+	}
+	h, in, err := s.inspectLaunch(ctx)
+	if err != nil {
+		return err
+	}
+	save := func(l *launch.Launch) error { return cmp.Or(l.Save(), layout{l}.writeCluster(), l.ReopenResults()) }
+	var installed []string
+	err = h.changeWorkers(ctx, in, workerChange{
+		next: s.newHosts(layout{resized}).Processes, moves: moves, isForced: r.IsForced,
+		install: func(ctx context.Context, machine string) error {
+			if h.runRemotely(ctx, machine, nil, nil, "[ ! -e "+h.Dir+" ]") == nil { // machines may share their home folder
+				installed = append(installed, machine)
+			}
+			return s.installProject(ctx, machine)
+		},
+		save: func() error { return save(resized) },
+		restore: func() error {
+			s.AddedMachines, installed = resized.AddedMachines, nil // their workers may have trained
+			return save(s.Launch)
+		},
+	})
+	for _, machine := range installed {
+		if err != nil {
+			err = errors.Join(err, h.runRemotely(context.WithoutCancel(ctx), machine, nil, nil, "rm -rf "+h.Dir))
+		}
+	}
+	return err
+}
+
+// planMachines returns a copy of the launch with other workers. A machine that returns gets its old worker.
+func (s *backend) planMachines(r launch.Resize) (*launch.Launch, []launch.Move, error) {
+	if s.HasOwnData {
+		return nil, nil, console.Usagef("with clients.own_data, a client cannot leave the machine of its data")
+	}
+	grown, names := *s.Launch, s.listWorkerIDs()
+	findWorker := func(isPresent bool, name string) string {
+		for _, p := range selectRole((layout{&grown}).listHostProcesses(), workerRole) {
+			if slices.Contains(names, p.ID) == isPresent && (name == p.ID || name == p.Machine || name == "" && !isPresent) {
+				return p.ID
+			}
+		}
+		return ""
+	}
+	for _, name := range r.Remove {
+		id := findWorker(true, name)
+		if id == "" {
+			return nil, nil, console.Usagef("--remove %s: must be a worker's machine, or one of %s", name, strings.Join(names, ", "))
+		}
+		names = slices.DeleteFunc(names, func(other string) bool { return other == id })
+	}
+	for _, destination := range r.Add {
+		if !destinationPattern.MatchString(destination) {
+			return nil, nil, console.Usagef("--add %s: must be an ssh destination, such as ada@10.0.0.1", destination)
+		}
+		if findWorker(false, destination) == "" {
+			grown.AddedMachines = append(slices.Clone(grown.AddedMachines), launch.Machine{Destination: destination})
+		}
+		names = append(names, findWorker(false, destination))
+	}
+	for len(names) < r.Workers {
+		if names = append(names, findWorker(false, "")); slices.Contains(names, "") {
+			return nil, nil, console.Usagef("--workers %d: the launch has %s: name another with --add", r.Workers,
+				words.Count(len(names)-1, "machine"))
+		}
+	}
+	return grown.PlanResize(names[:cmp.Or(r.Workers, len(names))])
+}
+
+// HasState implements launch.Backend.
+func (s *backend) HasState(context.Context) (bool, error) { return s.HasSubmission(), nil }
+
+// Delete implements launch.Backend.
+func (s *backend) Delete(ctx context.Context, isForced bool) error {
+	if !s.HasSubmission() {
+		return nil
+	}
+	h := s.newHosts(s.layout)
+	in := h.inspectProcesses(ctx, s.listHostProcesses())
+	if err := cmp.Or(ctx.Err(), in.findInPhases(phaseUnreachable)); err != nil && (!isForced || ctx.Err() != nil) {
+		return fmt.Errorf("%w\nnothing is deleted: --force skips that machine", err)
+	}
+	for _, own := range groupByMachine(in.selectProcesses(func(p processState) bool { return !isAnswering(p) })) {
+		fmt.Fprintf(s.term.Err, "weir: warning: %s does not answer, and keeps ~/%s\n", own[0].Machine, h.Dir)
+	}
+	err := h.stopProcesses(ctx, in.selectProcesses(isAlive), io.Discard)
+	for _, own := range groupByMachine(in.selectProcesses(isAnswering)) {
+		if err == nil {
+			err = h.runRemotely(ctx, own[0].Machine, nil, nil, "rm -rf "+h.Dir)
+		}
+	}
+	return err
+}
+
+// Update implements launch.Backend. A machine that does not answer would return with the old code and the old record.
+func (s *backend) Update(ctx context.Context, p launch.Project) error {
+	if _, err := s.FormatSecrets(); err != nil {
+		return err
+	}
+	h, in, err := s.inspectLaunch(ctx)
+	if err = cmp.Or(err, in.findInPhases(phaseUnreachable)); err != nil {
+		return fmt.Errorf("%w\nnothing is changed: an update needs all machines; a new launch can take the model as problem.start", err)
+	}
+	if err := h.stopProcesses(ctx, in.selectProcesses(isAlive), io.Discard); err != nil {
+		return err
+	}
+	if _, err := s.SaveProject(p); err != nil {
+		return err
+	}
+	if err := launch.RecordUpdate(s.Launch, p); err != nil {
+		return err
+	}
+	return h.visitMachines(h.Processes, io.Discard, func(machine string, own []Process, _ io.Writer) error {
+		summary := launch.StateFolder + "/$i/run/" + record.ResultFiles[1] // a node writes it again from its log
+		return h.runRemotely(ctx, machine, nil, nil, h.inDir(loopOver(own, "rm -f "+summary)))
+	})
+}
