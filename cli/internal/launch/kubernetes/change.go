@@ -11,9 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"weir/cli/internal/launch"
-
 	"weir/cli/console"
+	"weir/cli/internal/launch"
 )
 
 // Start implements launch.Backend.

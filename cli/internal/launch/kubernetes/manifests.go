@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"weir/cli/internal/launch"
-
 	"go.yaml.in/yaml/v4"
+
+	"weir/cli/internal/launch"
 
 	"weir/cli/console"
 	"weir/config"

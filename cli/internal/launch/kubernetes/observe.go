@@ -7,9 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"weir/cli/internal/launch"
-
 	"weir/cli/console"
+	"weir/cli/internal/launch"
 	"weir/internal/supervise"
 )
 

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
-	"weir/cli/internal/launch"
-
 	"go.yaml.in/yaml/v4"
+
+	"weir/cli/internal/launch"
 )
 
 // ParsePodPatch reads the part of a pod that a user adds to every pod of a launch.

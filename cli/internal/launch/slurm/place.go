@@ -11,9 +11,8 @@ import (
 	"os"
 	"strconv"
 
-	"weir/cli/internal/launch"
-
 	"weir/cli/console"
+	"weir/cli/internal/launch"
 	"weir/config"
 )
 

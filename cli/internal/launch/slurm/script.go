@@ -9,10 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"weir/cli/internal/launch"
-
 	"weir/cli/console"
 	"weir/cli/internal/display"
+	"weir/cli/internal/launch"
 	"weir/service/bundle"
 )
 

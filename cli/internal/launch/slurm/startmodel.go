@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"weir/cli/internal/launch"
-
 	"weir/config"
 	"weir/internal/atomicfile"
 	"weir/record"

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"weir/cli/internal/launch"
-
 	"weir/config"
 	"weir/internal/supervise"
 	"weir/record"

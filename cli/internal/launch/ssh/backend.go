@@ -12,9 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"weir/cli/internal/launch"
-
 	"weir/cli/console"
+	"weir/cli/internal/launch"
 	"weir/cli/local"
 	"weir/internal/build"
 	"weir/internal/words"

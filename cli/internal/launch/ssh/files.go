@@ -10,9 +10,8 @@ import (
 	"regexp"
 	"strings"
 
-	"weir/cli/internal/launch"
-
 	"weir/cli/console"
+	"weir/cli/internal/launch"
 	"weir/config"
 )
 

@@ -13,9 +13,9 @@ import (
 	"slices"
 	"strings"
 
-	"weir/cli/internal/launch"
-
 	"golang.org/x/sync/errgroup"
+
+	"weir/cli/internal/launch"
 
 	"weir/cli/console"
 	"weir/internal/words"

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"weir/cli/internal/launch"
-
 	"weir/config"
 	"weir/coordinator/web"
 	"weir/internal/supervise"

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"weir/cli/internal/launch"
-
 	"weir/cli/local"
 	"weir/coordinator/web"
 	"weir/transport"

@@ -14,9 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"weir/cli/internal/launch"
-
 	"weir/cli/console"
+	"weir/cli/internal/launch"
 	"weir/config"
 	"weir/internal/json"
 	"weir/internal/words"

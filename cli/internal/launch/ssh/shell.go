@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"weir/cli/internal/launch"
-
 	"weir/internal/words"
 )
 

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"weir/cli/internal/launch"
-
 	"weir/internal/words"
 )
 
