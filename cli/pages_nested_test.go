@@ -14,7 +14,7 @@ import (
 // Commands are recognised by the program that they start, whatever their variables and flags. What
 // gets past that, inside a script for example, meets goWithoutTests.
 const (
-	testCommands = `((.*[ ;|&(])?(go test|\.ci/run|scripts/soak|go run \./scripts/(soakrun|upgrade)|git grep|-m conformance)|` +
+	testCommands = `((.*[ ;|&(])?(go test|\.ci/run|tests/soak/soak|go run \./tests/(soak/soakrun|upgrade)|git grep|-m conformance)|` +
 		`(.*[;|&(] *)?(\w+=\S* |sudo |time )*make)( .*)?`
 	benchmarkCommands = `go test \S+ .*-bench .*`
 )
@@ -24,7 +24,7 @@ const (
 const goWithoutTests = `#!/bin/sh
 case " $* " in
 *" test "*" -bench "*) exec "$REAL_GO" "$@" -run '^$' -fuzz '' -benchtime 1x ;;
-*" test "* | *soakrun* | *scripts/upgrade*) echo "pages run no tests: go $*" >&2; exit 1 ;;
+*" test "* | *soakrun* | *tests/upgrade*) echo "pages run no tests: go $*" >&2; exit 1 ;;
 esac
 exec "$REAL_GO" "$@"
 `
@@ -47,7 +47,7 @@ func pathWithoutTests(t *testing.T) string {
 func TestPagesRunNoTests(t *testing.T) {
 	for _, command := range []string{
 		"go test ./...", "WEIR_ANY_NAME=200 go test ./cli -run Kills -v", "time go test ./cli", "cd cli && go test", "make check",
-		".ci/run", "sudo scripts/soak --minutes 30", "go run ./scripts/upgrade --full", "python -m conformance --all",
+		".ci/run", "sudo tests/soak/soak --minutes 30", "go run ./tests/upgrade --full", "python -m conformance --all",
 	} {
 		if elsewhere(command) < 0 {
 			t.Errorf("TestPages would run %s", command)
@@ -56,7 +56,7 @@ func TestPagesRunNoTests(t *testing.T) {
 	if elsewhere("weir keys make cluster.yaml") >= 0 {
 		t.Error("TestPages takes a subcommand of weir for make")
 	}
-	for _, script := range []string{`sh -c 'go -C .. test ./internal/bom'`, "go build -o /dev/null ../scripts/soakrun"} {
+	for _, script := range []string{`sh -c 'go -C .. test ./internal/bom'`, "go build -o /dev/null ../tests/soak/soakrun"} {
 		shell := exec.Command("sh", "-c", script)
 		shell.Env = append(os.Environ(), pathWithoutTests(t))
 		if out, err := shell.CombinedOutput(); err == nil || !strings.Contains(string(out), "pages run no tests") {
@@ -87,7 +87,7 @@ func TestDocumentedTestsExist(t *testing.T) {
 		}
 		return text
 	}
-	found := commands.FindAllStringSubmatch(read("*.md")+read("docs/*.md")+read("scripts/README.md"), -1)
+	found := commands.FindAllStringSubmatch(read("*.md")+read("docs/*.md")+read("scripts/README.md")+read("tests/README.md"), -1)
 	if len(found) < 20 {
 		t.Errorf("only %d commands were found", len(found))
 	}

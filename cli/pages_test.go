@@ -43,12 +43,12 @@ var others = []other{
 	{`weir launch slurm train-thin-links\.yaml`, "TestScripts", "with a built-in model"},
 	{
 		`weir launch \w+ train-thin-links\.yaml .*|weir (launch start|launch status|top|logs) launches/train|kubectl .* hub .*`,
-		"follow_page", "of scripts/launchlab/manual.py, in the full tier",
+		"follow_page", "of tests/launch/manual.py, in the full tier",
 	},
 	{`weir sim sites\.yaml`, "test_multi_gpu_page", "in the full tier"},
 	{`sbatch .*`, "test_two_requeues_change_nothing", "in the full tier, without GPUs"},
-	{`(sudo |systemctl |tar .* /var/lib/weir/).*`, "scripts/testdata/systemd.sh", "on a machine of its own"},
-	{`.*kubectl .*|weir launch .*`, "scripts/testdata/kubernetes.sh", "in the step kubernetes, with smaller configs"},
+	{`(sudo |systemctl |tar .* /var/lib/weir/).*`, "tests/scripts/testdata/systemd.sh", "on a machine of its own"},
+	{`.*kubectl .*|weir launch .*`, "tests/scripts/testdata/kubernetes.sh", "in the step kubernetes, with smaller configs"},
 	{`python data\.py .*|weir sim cifar10\.yaml|python plain\.py .*`, "test_same_model_as_plain_torch", "with random images"},
 	{`weir sweep personal\.yaml .*`, "test_personal_models_are_ahead", "in the full tier, with fewer images"},
 	{`.*pip download .*|weir sim examples/lora/.*`, "test_only_adapters_travel", "the packages are kept"},
@@ -190,7 +190,7 @@ func typed(page string) (commands []string) {
 // pages returns the commands of every page, in their order.
 func pages(t *testing.T) map[string][]string {
 	found := map[string][]string{}
-	for _, pattern := range []string{"*.md", "docs/*.md", "examples/*/README.md", "python/README.md", "scripts/README.md"} {
+	for _, pattern := range []string{"*.md", "docs/*.md", "examples/*/README.md", "python/README.md", "scripts/README.md", "tests/README.md"} {
 		files, err := fs.Glob(os.DirFS(".."), pattern)
 		if err != nil {
 			t.Fatal(err)
@@ -275,7 +275,7 @@ set -e -o pipefail
 go() { GOBIN=$PWD/bin command go -C "$REPOSITORY" "$@"; }
 `
 	alone = "unshare --net --mount --pid --fork --kill-child --mount-proc"
-	hosts = `PATH=$PWD/scripts/testdata/bin:$PATH
+	hosts = `PATH=$REPOSITORY/tests/scripts/testdata/bin:$PATH
 ip link set lo up
 mkdir -p /run/netns
 mount -t tmpfs none /run/netns

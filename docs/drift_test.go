@@ -14,7 +14,8 @@ import (
 func manual(t *testing.T) map[string]string {
 	pages := map[string]string{}
 	for _, pattern := range []string{
-		"../*.md", "*.md", "../python/README.md", "../scripts/README.md", "../examples/README.md", "../examples/*/README.md",
+		"../*.md", "*.md", "../python/README.md", "../scripts/README.md", "../tests/README.md",
+		"../examples/README.md", "../examples/*/README.md",
 	} {
 		files, err := filepath.Glob(pattern)
 		if err != nil || len(files) == 0 {
