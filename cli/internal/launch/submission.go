@@ -74,6 +74,7 @@ func (p KubernetesPlace) String() string {
 // JobRecord is what the next job of a launch needs to know of the last one.
 type JobRecord struct {
 	ID      string
+	Cluster string   `json:",omitempty"` // if sbatch has named one
 	Options []string // for sbatch
 	// Env has the variables that select programs and libraries. Others may be secrets, so OtherVariables
 	// has only their names.

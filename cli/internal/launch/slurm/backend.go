@@ -64,8 +64,8 @@ func (s *backend) listJobs(ctx context.Context) (map[string]string, error) {
 	}
 	var out bytes.Buffer
 	env := slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "SQUEUE_") }) // they are filters
-	err = s.run(ctx, env, nil, &out, "squeue", "--noheader", "--all", fmt.Sprint("--user=", os.Getuid()),
-		"--format=%i %T %r\t%j\t%o")
+	err = s.run(ctx, env, nil, &out, "squeue", addCluster(s.findCluster(submitted.Slurm), "--noheader", "--all",
+		fmt.Sprint("--user=", os.Getuid()), "--format=%i %T %r\t%j\t%o")...)
 	if err != nil {
 		return nil, launch.UnreachableError{Cause: err}
 	}
@@ -73,7 +73,7 @@ func (s *backend) listJobs(ctx context.Context) (map[string]string, error) {
 	for line := range strings.Lines(out.String()) {
 		columns := append(strings.Split(strings.TrimSpace(line), "\t"), "", "")
 		id, state, _ := strings.Cut(columns[0], " ")
-		if id == submitted.Slurm.ID || columns[1] == s.nameJob() || launch.IsSameFile(columns[2], s.JoinPath(jobFile)) {
+		if id != "" && id == submitted.Slurm.ID || columns[1] == s.nameJob() || launch.IsSameFile(columns[2], s.JoinPath(jobFile)) {
 			jobs[id] = state
 		}
 	}
@@ -215,6 +215,11 @@ func (s *backend) StopRun(ctx context.Context) error {
 // Start implements launch.Backend.
 func (s *backend) Start(ctx context.Context) error {
 	jobs, err := s.listJobs(ctx)
+	for _, number := range launch.ListSortedKeys(jobs) {
+		if strings.HasSuffix(jobs[number], " JobHeldUser") && len(jobs) == 1 { // an interrupted command has left it
+			err = s.releaseJob(ctx, s.locateJob(number))
+		}
+	}
 	if err != nil || len(jobs) > 0 {
 		return err
 	}
@@ -235,7 +240,7 @@ func (s *backend) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.ID, r.IdleJobs, r.Options = "", 0, listJobOptions(s.readFields(ctx, "job", id))
+	r.ID, r.Cluster, r.IdleJobs, r.Options = "", id.cluster, 0, s.deriveOptions(s.readFieldsAt(ctx, id.cluster, "job", id.number), *r)
 	if err := cmp.Or(s.SaveSubmission(submitted), s.ReopenResults(), s.releaseJob(ctx, id)); err != nil {
 		return launch.UndoChange(ctx, err, func(ctx context.Context) error { return s.cancelJob(ctx, id) })
 	}
@@ -243,38 +248,47 @@ func (s *backend) Start(ctx context.Context) error {
 }
 
 // submitHeldJob submits the job script as the recorded job was submitted, and returns the new job's id.
-func (s *backend) submitHeldJob(ctx context.Context, r launch.JobRecord) (string, error) {
+func (s *backend) submitHeldJob(ctx context.Context, r launch.JobRecord) (id jobID, err error) {
 	script, err := filepath.Abs(s.JoinPath(jobFile))
 	if _, secretsErr := s.FormatSecrets(); err != nil || secretsErr != nil {
-		return "", cmp.Or(err, secretsErr)
+		return id, cmp.Or(err, secretsErr)
 	}
 	env, missing := buildEnvironment(&r)
 	var out bytes.Buffer
 	// Slurm would queue for ever a job that exceeds its partition's limits. Only the test refuses it.
 	for _, mode := range []string{"--test-only", "--hold"} {
 		out.Reset()
-		if err := s.run(ctx, env, nil, &out, "sbatch",
-			slices.Concat(r.Options, []string{"--parsable", mode, script})...); err != nil {
-			return "", err
+		args := addCluster(r.Cluster, slices.Concat(r.Options, []string{"--parsable", mode, script})...)
+		if err := s.run(ctx, env, nil, &out, "sbatch", args...); err != nil {
+			return id, err
 		}
 	}
 	if len(missing) > 0 {
 		fmt.Fprintf(s.term.Err, "weir: warning: this shell lacks variables that the last job had: %s\n", words.ShortList(missing))
 	}
-	id, _, _ := strings.Cut(strings.TrimSpace(out.String()), ";")
+	if id = parseJobID(out.String()); id.number == "" {
+		return id, fmt.Errorf("sbatch has printed no job id: %s\nif it has queued a job, %s releases that",
+			launch.MaskLines(launch.TakeLastLines(out.String())), s.FormatCommand("start"))
+	}
 	return id, nil
 }
 
-func (s *backend) releaseJob(ctx context.Context, id string) error {
-	err := s.run(ctx, nil, nil, nil, "scontrol", "release", id)
+// locateJob completes the number of a job that listJobs has returned.
+func (s *backend) locateJob(number string) jobID {
+	submitted, _ := s.ReadSubmission() // listJobs has read it
+	return jobID{number, s.findCluster(submitted.Slurm)}
+}
+
+func (s *backend) releaseJob(ctx context.Context, id jobID) error {
+	err := s.run(ctx, nil, nil, nil, "scontrol", addCluster(id.cluster, "release", id.number)...)
 	if err == nil {
-		fmt.Fprintf(s.term.Err, "weir: submitted job %s\n", id)
+		fmt.Fprintf(s.term.Err, "weir: submitted job %s\n", id.number)
 	}
 	return err
 }
 
-func (s *backend) cancelJob(ctx context.Context, id string) error {
-	return s.run(ctx, nil, nil, nil, "scancel", "--quiet", id)
+func (s *backend) cancelJob(ctx context.Context, id jobID) error {
+	return s.run(ctx, nil, nil, nil, "scancel", addCluster(id.cluster, "--quiet", id.number)...)
 }
 
 // endJobs halts the jobs with these ids, and returns when they have left the queue.
@@ -291,7 +305,7 @@ func (s *backend) endJobs(ctx context.Context, ids []string) error {
 			if isDone = isDone && !isQueued; strings.HasPrefix(state, "RUNNING") {
 				err = errors.Join(err, s.sendSignal(haltSignal, ""))
 			} else if isQueued && !strings.HasPrefix(state, "COMPLETING") {
-				err = errors.Join(err, s.cancelJob(ctx, id))
+				err = errors.Join(err, s.cancelJob(ctx, s.locateJob(id)))
 			}
 		}
 		return isDone && !errors.As(err, new(launch.UnreachableError)), err
@@ -326,7 +340,7 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 		return err
 	}
 	restoreScript := func() error { return os.WriteFile(s.JoinPath(jobFile), script, 0o777) }
-	ids, next := launch.ListSortedKeys(old), ""
+	ids, next := launch.ListSortedKeys(old), jobID{}
 	if err = (Job{resized, s.run}).resizeJobScript(script); err == nil && len(ids) > 0 {
 		next, err = s.submitSuccessor(ctx, ids[0])
 	}
@@ -345,14 +359,14 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 	if err == nil {
 		err = resized.Save()
 	}
-	if err == nil && next != "" {
+	if err == nil && next.number != "" {
 		err = s.releaseJob(ctx, next)
 	}
 	if err == nil {
 		return nil
 	}
 	return launch.UndoChange(ctx, err, func(ctx context.Context) error {
-		if err := errors.Join(restoreScript(), s.Save()); err != nil || next == "" {
+		if err := errors.Join(restoreScript(), s.Save()); err != nil || next.number == "" {
 			return err
 		}
 		return cmp.Or(s.Pause(ctx), s.Start(ctx))
@@ -360,12 +374,13 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 }
 
 // submitSuccessor submits a held job with the present options of another, which may not have started yet.
-func (s *backend) submitSuccessor(ctx context.Context, id string) (string, error) {
+func (s *backend) submitSuccessor(ctx context.Context, number string) (jobID, error) {
 	submitted, err := s.ReadSubmission()
 	if err != nil {
-		return "", err
+		return jobID{}, err
 	}
-	if options := listJobOptions(s.readFields(ctx, "job", id)); options != nil {
+	fields := s.readFieldsAt(ctx, s.findCluster(submitted.Slurm), "job", number)
+	if options := s.deriveOptions(fields, submitted.Slurm); options != nil {
 		submitted.Slurm.Options = options
 	}
 	return s.submitHeldJob(ctx, submitted.Slurm)

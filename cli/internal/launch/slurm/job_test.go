@@ -1,7 +1,9 @@
 package slurm
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"slices"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"weir/cli/internal/launch"
+	"weir/config"
 )
 
 func TestJobsAndNodesGetPortsOfTheirOwn(t *testing.T) {
@@ -57,7 +60,7 @@ func TestOnlyTimeLimitsWithoutProgressCount(t *testing.T) {
 }
 
 func TestTheNextJobHasTheRecordedSettingsAndNoStoredSecret(t *testing.T) {
-	r := launch.JobRecord{Options: listJobOptions(parseFields("JobId=7 JobName=my run\n Account=(null) Nice=0\n TresPerNode=gres:gpu:2\n"))}
+	r := launch.JobRecord{Options: listJobOptions(parseFields("JobId=7 JobName=my run\n Account=(null) Nice=0\n TresPerNode=gres:gpu:2\n"), nil)}
 	if want := []string{"--job-name=my run", "--gres=gpu:2"}; !slices.Equal(r.Options, want) {
 		t.Errorf("options %q, want %q", r.Options, want)
 	}
@@ -90,7 +93,60 @@ func TestAnHourOfWaitingAsksSlurmAboutOnceAMinute(t *testing.T) {
 	}
 }
 
-func FuzzFields(f *testing.F) {
+func TestOptionsAreNotReplayedAsSlurmHasChangedThem(t *testing.T) {
+	for _, c := range []struct{ fields, given, want string }{
+		{"Partition=a TresPerNode=gres:gpu:1,gres:gpu:1", "", "--partition=a --gres=gpu:1"},
+		{"Partition=b TresPerNode=gres/gpu:1", "--partition=a,b --gpus-per-node=1", "--partition=a,b"},
+		{"Partition=b TresPerNode=gres/tmp:9,gres/gpu:1", "-p a,b --gpus-per-node 1", "--partition=a,b --gres=tmp:9"},
+		{"Partition=c", "--partition=a,b", "--partition=c"},
+	} {
+		if got := strings.Join(listJobOptions(parseFields(c.fields), []string{c.given}), " "); got != c.want {
+			t.Errorf("%s after %q: got %q, want %q", c.fields, c.given, got, c.want)
+		}
+	}
+}
+
+func TestAJobInheritsNothingOfASurroundingJobOrOfSetup(t *testing.T) {
+	for _, name := range []string{"SLURM_JOB_ID", "SLURM_MEM_PER_NODE", "SLURM_CONF", "READY", "TOKEN"} {
+		t.Setenv(name, "1")
+	}
+	t.Setenv(inheritedNamesVariable, "TOKEN\nPATH")
+	var r launch.JobRecord
+	takeEnvironment(&r, launch.Environment{})
+	env, _ := buildEnvironment(&r)
+	if slices.Contains(env, "SLURM_MEM_PER_NODE=1") || !slices.Contains(env, "SLURM_CONF=1") || fmt.Sprint(r.OtherVariables) != "[TOKEN]" {
+		t.Errorf("the job needs %q, and gets %q", r.OtherVariables, slices.DeleteFunc(env, func(v string) bool { return !strings.HasPrefix(v, "SLURM") }))
+	}
+}
+
+func TestOnlyAPreemptedJobIsRequeuedAfterItsWorkersHaveStopped(t *testing.T) {
+	t.Setenv("SLURM_JOB_ID", "7")
+	for fields, want := range map[string]bool{
+		"JobState=RUNNING Requeue=1 PreemptTime=2027-01-01T00:00:00":    true,
+		"JobState=RUNNING Requeue=1 PreemptTime=None":                   false,
+		"JobState=RUNNING Requeue=0 PreemptTime=2027-01-01T00:00:00":    false,
+		"JobState=COMPLETING Requeue=1 PreemptTime=2027-01-01T00:00:00": false,
+	} {
+		l := &launch.Launch{Dir: t.TempDir(), Plan: launch.Plan{Workers: []config.Worker{{ID: "w"}}}}
+		j := Job{l, func(_ context.Context, _ []string, _ io.Reader, out io.Writer, _ string, args ...string) error {
+			if args[0] == "show" {
+				fmt.Fprint(out, fields)
+			}
+			return nil
+		}}
+		if err := j.sendSignal("w"+stoppedSuffix, ""); err != nil || j.RequeueBrokenJob(t.Context()) != want || j.readSignals().isHalted() {
+			t.Errorf("%s: want a requeue: %v; %v", fields, want, err)
+		}
+	}
+}
+
+func FuzzAnswers(f *testing.F) {
 	f.Add("JobName=a b Nice= A=")
-	f.Fuzz(func(_ *testing.T, text string) { listJobOptions(parseFields(text)) })
+	f.Add("Welcome to cluster 3\n7;gpu\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		listJobOptions(parseFields(text), []string{text})
+		if id := parseJobID(text); strings.Trim(id.number, "0123456789") != "" || strings.ContainsAny(id.cluster, " \n") {
+			t.Errorf("the id is %q", id)
+		}
+	})
 }

@@ -2,6 +2,7 @@ package slurm
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -20,6 +21,8 @@ const maxIdleJobs = 3
 var (
 	recordedVariablePattern = regexp.MustCompile(`^(PATH|LD_LIBRARY_PATH|PYTHON(PATH|HOME|USERBASE|NOUSERSITE)|VIRTUAL_ENV|CONDA_PREFIX|` +
 		`(CUDA|HF|TORCH|XDG_CACHE)_HOME|HF_HUB_OFFLINE|(NCCL|GLOO)_SOCKET_IFNAME|(OMP|MKL|OPENBLAS)_NUM_THREADS)=`)
+	// clientVariablePattern matches the variables with which Slurm's commands find their controller.
+	clientVariablePattern = regexp.MustCompile(`^SLURM_(CONF|CONF_SERVER|CLUSTERS|JWT)=`)
 	// sessionVariablePattern matches what Slurm, a terminal or a shell sets by itself.
 	sessionVariablePattern = regexp.MustCompile(`^(SLURM|SBATCH_|SQUEUE_|SRUN_|SSH_|XDG_|LC_|TMUX|TERM|BASH_|VIRTUAL_ENV|_|\w+_VISIBLE_DEVICES=|` +
 		`(GPU_DEVICE_ORDINAL|ZE_AFFINITY_MASK|ENVIRONMENT|HOSTNAME|TMPDIR|PWD|OLDPWD|SHLVL|DISPLAY|PS1)=)`)
@@ -45,7 +48,11 @@ func takeEnvironment(r *launch.JobRecord, own launch.Environment) {
 
 // buildEnvironment returns the environment for sbatch, and the names of the variables that it lacks.
 func buildEnvironment(r *launch.JobRecord) (env, missing []string) {
+	isInsideJob := os.Getenv("SLURM_JOB_ID") != ""
 	env = slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		if isInsideJob && strings.HasPrefix(variable, "SLURM_") && !clientVariablePattern.MatchString(variable) {
+			return true // sbatch would pass on what describes the surrounding job
+		}
 		return len(r.Env) > 0 && recordedVariablePattern.MatchString(variable) || len(r.Options) > 0 &&
 			strings.HasPrefix(variable, "SBATCH_")
 	})
@@ -70,35 +77,15 @@ func parseFields(text string) map[string]string {
 
 // readFields returns what Slurm knows of a job or a machine, or nothing if it does not answer.
 func (j Job) readFields(ctx context.Context, entity, name string) map[string]string {
+	return j.readFieldsAt(ctx, "", entity, name)
+}
+
+func (j Job) readFieldsAt(ctx context.Context, cluster, entity, name string) map[string]string {
 	var out bytes.Buffer
-	if name == "" || j.run(ctx, nil, nil, &out, "scontrol", "show", entity, name) != nil {
+	if name == "" || j.run(ctx, nil, nil, &out, "scontrol", addCluster(cluster, "show", entity, name)...) != nil {
 		return nil
 	}
 	return parseFields(out.String())
-}
-
-// optionsByField are the options of sbatch that do not depend on the number of workers.
-var optionsByField = map[string]string{
-	"JobName": "job-name", "Partition": "partition", "TimeLimit": "time", "Account": "account", "QOS": "qos", "Reservation": "reservation",
-	"Features": "constraint", "ExcNodeList": "exclude", "MinMemoryNode": "mem", "MinMemoryCPU": "mem-per-cpu", "CPUs/Task": "cpus-per-task",
-	"TresPerNode": "gres", "NtasksPerN:B:S:C": "ntasks-per-node", "Licenses": "licenses", "Nice": "nice", "WorkDir": "chdir",
-	"MailUser": "mail-user", "MailType": "mail-type", "Comment": "comment",
-}
-
-func listJobOptions(fields map[string]string) (options []string) {
-	for _, field := range launch.ListSortedKeys(optionsByField) {
-		option, value := optionsByField[field], fields[field]
-		switch option {
-		case "ntasks-per-node":
-			value, _, _ = strings.Cut(value, ":")
-		case "gres":
-			value = strings.NewReplacer("gres:", "", "gres/", "").Replace(value)
-		}
-		if !slices.Contains([]string{"", "0", "(null)", "N/A", "Partition_Limit"}, value) {
-			options = append(options, "--"+option+"="+value)
-		}
-	}
-	return options
 }
 
 // recordJob notes the job of this process. The error is a *Failure if the job must not run.
@@ -114,7 +101,10 @@ func (j Job) recordJob(ctx context.Context) error {
 	text, _ := os.ReadFile(j.JoinPath(signalsFolder, progressSignal)) // it is missing if no node had started
 	progress, _ := strconv.ParseUint(string(text), 10, 64)
 	countRestart(r, id, progress, slices.Contains(j.readSignals(), haltSignal))
-	r.Options = listJobOptions(j.readFields(ctx, "job", id))
+	r.Options = j.deriveOptions(j.readFields(ctx, "job", id), *r)
+	if j.findCluster(*r) != "" { // the option may list several
+		r.Cluster = cmp.Or(os.Getenv("SLURM_CLUSTER_NAME"), r.Cluster)
+	}
 	takeEnvironment(r, j.Environment)
 	if err := j.SaveSubmission(s); err != nil {
 		return err
@@ -139,16 +129,22 @@ func countRestart(r *launch.JobRecord, id string, progress uint64, wasHalted boo
 	r.ID, r.Progress = id, max(r.Progress, progress)
 }
 
-// RequeueBrokenJob requeues the job of this process if its tasks were killed, and reports whether it has.
-// Slurm does that for a machine that stays away, but not always for one that reboots at once.
+// RequeueBrokenJob requeues the job of this process if its tasks were killed or preempted, and reports whether it has.
+// Slurm does that for a machine that stays away, but not always for one that reboots at once. Before 24.05 it
+// takes an exit within a partition's GraceTime for the job's own end.
 func (j Job) RequeueBrokenJob(ctx context.Context) bool {
-	if s := j.readSignals(); s.isHalted() || s.haveAllEnded(j.Plan) {
+	s := j.readSignals()
+	if s.isHalted() || s.areAllDone(j.Plan) {
 		return false
 	}
 	id := os.Getenv("SLURM_JOB_ID")
 	job := j.readFields(ctx, "job", id) // a cancelled job must stay so
-	return job["JobState"] == "RUNNING" && job["Requeue"] == "1" && j.sendSignal(haltSignal, "") == nil &&
-		j.run(ctx, nil, nil, nil, "scontrol", "requeue", id) == nil
+	isPreempted := !slices.Contains([]string{"", "None", "N/A"}, job["PreemptTime"])
+	if job["JobState"] != "RUNNING" || job["Requeue"] != "1" || s.haveAllEnded(j.Plan) && !isPreempted {
+		return false
+	}
+	// The signal makes the job count as idle, which a preempted one is not to blame for.
+	return (isPreempted || j.sendSignal(haltSignal, "") == nil) && j.run(ctx, nil, nil, nil, "scontrol", "requeue", id) == nil
 }
 
 // recordProgress notes the run's versions and updates for the next job. Without that, this job counts as idle.
