@@ -33,6 +33,7 @@ func (k *backend) Start(ctx context.Context) error {
 	if err := cmp.Or(k.checkReferences(ctx), k.runKubectl(ctx, nil, nil, append(apply, "--dry-run=server")...)); err != nil {
 		return err
 	}
+	k.warnWithoutExec(ctx)
 	err = k.ReopenResults()
 	for _, job := range o.selectItems("Job") {
 		if err == nil && job.findJobFailure() != nil {
@@ -57,6 +58,16 @@ func (k *backend) Start(ctx context.Context) error {
 		}
 		return os.RemoveAll(k.JoinPath(launch.SubmissionFile))
 	})
+}
+
+// warnWithoutExec warns if the user may start a run, but not fetch it.
+func (k *backend) warnWithoutExec(ctx context.Context) {
+	var answer strings.Builder
+	_ = k.runKubectl(ctx, nil, &answer, "auth", "can-i", "create", "pods", "--subresource=exec", requestTimeoutFlag) // it fails for no
+	if strings.HasPrefix(answer.String(), "no") {
+		fmt.Fprintf(k.term.Err, "weir: warning: you may not create pods/exec in %v, which status, wait and scale need: ask for that right\n",
+			k.readPlace(ctx))
+	}
 }
 
 // checkReferences looks for the objects that the flags name. Pods would wait for them for ever.
@@ -98,7 +109,7 @@ func (k *backend) awaitPods(ctx context.Context) error {
 // its failures as notes, since the next poll tries again.
 func (k *backend) uploadProject(ctx context.Context, o observation) (notes []string) {
 	for _, p := range o.selectItems("Pod") {
-		if !k.IsUploaded || len(p.Status.Inits) == 0 || p.Status.Inits[0].State.Running == nil {
+		if !k.IsUploaded || p.findState(unpackContainer).Running == nil {
 			continue
 		}
 		err := launch.PipeData(launch.CopyFile(k.JoinPath(launch.ProjectFile)), func(r io.Reader) error {
@@ -222,7 +233,7 @@ func (k *backend) moveClients(ctx context.Context, moves []launch.Move) error {
 	for _, m := range moves {
 		workers = append(workers, m.From, m.To)
 	}
-	return k.withWorkerClaims(ctx, slices.Compact(slices.Sorted(slices.Values(workers))), func() error {
+	return k.withWorkerClaims(ctx, slices.Compact(slices.Sorted(slices.Values(workers))), k.Needs.GPUs > 0, func() error {
 		for _, m := range moves {
 			err := launch.PipeData(launch.VerifyInTransit(func(w io.Writer) error {
 				return k.runInPod(ctx, nameReader(m.From), nil, w, "launch", "step", "hand-over", podState, m.Clients.String())

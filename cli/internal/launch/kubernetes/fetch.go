@@ -61,8 +61,9 @@ func (k *backend) withReaders(ctx context.Context, m *manifests, use func() erro
 	return use()
 }
 
-// withWorkerClaims calls use while each of the workers has a claim, and a reader on it.
-func (k *backend) withWorkerClaims(ctx context.Context, workers []string, use func() error) error {
+// withWorkerClaims calls use while each of the workers has a claim, and a reader on it. A new claim is bound
+// where its reader runs, so with needsGPUs the readers ask for a worker's resources.
+func (k *backend) withWorkerClaims(ctx context.Context, workers []string, needsGPUs bool, use func() error) error {
 	if len(workers) == 0 {
 		return nil
 	}
@@ -70,7 +71,9 @@ func (k *backend) withWorkerClaims(ctx context.Context, workers []string, use fu
 	for _, id := range workers {
 		p := m.newPod(readerRole, idleArgs...)
 		p.projectDir = ""
-		p.useClaim(k.nameClaim(id))
+		if p.useClaim(k.nameClaim(id)); needsGPUs {
+			p.requestResources(fmt.Sprint(k.Needs.CPUs), k.Needs.WorkerMemory, k.Needs.GPUs)
+		}
 		m.addWorkerClaim(id)
 		m.addReader(id, p)
 	}
@@ -129,7 +132,7 @@ func (k *backend) fetchWorkers(ctx context.Context, o observation, dir string, s
 			ended = append(ended, id)
 		}
 	}
-	return errors.Join(err, k.withWorkerClaims(ctx, ended, func() (err error) {
+	return errors.Join(err, k.withWorkerClaims(ctx, ended, false, func() (err error) {
 		for _, id := range ended {
 			err = errors.Join(err, fetch(id, nameReader(id)))
 		}
@@ -202,9 +205,8 @@ func (k *backend) fetchSweep(ctx context.Context, o observation, dir string, sta
 		return err
 	}
 	hasStarted := func(p item) bool {
-		return slices.ContainsFunc(p.Status.Inits, func(c containerStatus) bool {
-			return c.State.Terminated != nil && c.State.Terminated.ExitCode == 0
-		})
+		exit := p.findState(unpackContainer).Terminated
+		return exit != nil && exit.ExitCode == 0
 	}
 	if stage != launch.Finished && !slices.ContainsFunc(o.selectItems("Pod", "shard"), hasStarted) {
 		return nil // nor would a reader start

@@ -43,6 +43,7 @@ type condition struct {
 }
 
 type containerStatus struct {
+	Name      string         `json:"name"`
 	State     containerState `json:"state"`
 	LastState containerState `json:"lastState"`
 }
@@ -68,9 +69,24 @@ func (i *item) findCondition(kind, status string) *condition {
 	return nil
 }
 
-func (i *item) isRunning() bool {
-	return len(i.Status.Containers) > 0 && i.Status.Containers[0].State.Running != nil
+// listOwnContainers omits the sidecars that a cluster may inject before and after weir's containers.
+func (i *item) listOwnContainers() []containerStatus {
+	return slices.DeleteFunc(slices.Concat(i.Status.Inits, i.Status.Containers), func(c containerStatus) bool {
+		return !slices.Contains([]string{unpackContainer, downloadContainer, mainContainer}, c.Name)
+	})
 }
+
+// findState returns the state of one of weir's containers, which is empty before the pod has a machine.
+func (i *item) findState(container string) containerState {
+	for _, c := range i.listOwnContainers() {
+		if c.Name == container {
+			return c.State
+		}
+	}
+	return containerState{}
+}
+
+func (i *item) isRunning() bool { return i.findState(mainContainer).Running != nil }
 
 func (i *item) findJobFailure() *condition {
 	return cmp.Or(i.findCondition("Failed", "True"), i.findCondition("FailureTarget", "True"))
@@ -96,7 +112,7 @@ func (i *item) isUnschedulable(now time.Time) bool {
 
 // findFailedExit returns how a container of a pod has last failed, or nil.
 func (i *item) findFailedExit() *stateReason {
-	for _, c := range slices.Concat(i.Status.Inits, i.Status.Containers) {
+	for _, c := range i.listOwnContainers() {
 		if exit := cmp.Or(c.State.Terminated, c.LastState.Terminated); exit != nil && exit.ExitCode != 0 {
 			return exit
 		}
@@ -182,6 +198,9 @@ func (o observation) findFailure(nodes int, now time.Time) string {
 		}
 		exit := p.findFailedExit()
 		isPermanent := exit != nil && (exit.ExitCode == supervise.ExitPermanent || exit.ExitCode == statusNotStarted)
+		if p.Metadata.Labels[roleLabel] != "node" && p.Status.Phase == "Running" && isPermanent { // a sidecar keeps its Job from failing
+			return describeExit(p.Metadata.Name, exit)
+		}
 		if p.Metadata.Labels[roleLabel] == "node" && isPermanent && p.findCondition("Ready", "True") == nil {
 			if broken++; nodes-broken <= nodes/2 {
 				return describeExit(p.Metadata.Name, exit)

@@ -13,7 +13,7 @@ import (
 func TestFindFailure(t *testing.T) {
 	pod := func(role, status string) string {
 		return fmt.Sprintf(`{"kind": "Pod", "metadata": {"name": "p", "creationTimestamp": "2026-01-01T00:00:00Z",
-			"labels": {"weir/role": %q, "job-name": "j"}}, "status": {"containerStatuses": [%s]}}`, role, status)
+			"labels": {"weir/role": %q, "job-name": "j"}}, "status": {"containerStatuses": [{"name": "proxy", "state": {"running": {}}}, {"name": "weir", %s]}}`, role, status[1:])
 	}
 	exit := func(state string, status int) string {
 		return fmt.Sprintf(`{%q: {"terminated": {"exitCode": %d, "message": "the log"}}}`, state, status)
@@ -25,12 +25,13 @@ func TestFindFailure(t *testing.T) {
 		age   time.Duration
 		want  string
 	}{
-		"failed job":      {[]string{failedJob, pod("worker", exit("state", 2)), pod("worker", exit("state", 143))}, 0, "status 2:"},
-		"crashed worker":  {[]string{pod("worker", exit("state", 1))}, 0, ""},
-		"one wrong node":  {[]string{wrongNode}, 0, ""},
-		"two wrong nodes": {[]string{wrongNode, wrongNode}, 0, "the log"},
-		"slow registry":   {[]string{noImage}, time.Second, ""},
-		"missing image":   {[]string{noImage}, time.Hour, "--image"},
+		"failed job":       {[]string{failedJob, pod("worker", exit("state", 2)), pod("worker", exit("state", 143))}, 0, "status 2:"},
+		"crashed worker":   {[]string{pod("worker", exit("state", 1))}, 0, ""},
+		"beside a sidecar": {[]string{strings.Replace(pod("worker", exit("state", 2)), `"status": {`, `"status": {"phase": "Running", `, 1)}, 0, "status 2:"},
+		"one wrong node":   {[]string{wrongNode}, 0, ""},
+		"two wrong nodes":  {[]string{wrongNode, wrongNode}, 0, "the log"},
+		"slow registry":    {[]string{noImage}, time.Second, ""},
+		"missing image":    {[]string{noImage}, time.Hour, "--image"},
 	} {
 		var o observation
 		if err := json.Unmarshal([]byte("["+strings.Join(c.items, ",")+"]"), &o); err != nil {
@@ -47,7 +48,7 @@ func TestFindFailure(t *testing.T) {
 func TestOnlyASilentMachineIsLost(t *testing.T) {
 	for containersReady, isLost := range map[string]bool{"True": true, "False": false} {
 		p := item{Kind: "Pod"}
-		p.Spec.Machine, p.Status.Containers = "m", []containerStatus{{State: containerState{Running: &struct{}{}}}}
+		p.Spec.Machine, p.Status.Containers = "m", []containerStatus{{Name: mainContainer, State: containerState{Running: &struct{}{}}}}
 		p.Status.Conditions = []condition{{Type: "Ready", Status: "False"}, {Type: "ContainersReady", Status: containersReady}}
 		if notes := (observation{p}).explainDelays(time.Now()); strings.Contains(fmt.Sprint(notes), "kubectl taint node m ") != isLost {
 			t.Errorf("ContainersReady=%s: %q", containersReady, notes)

@@ -152,7 +152,7 @@ func (p *pod) buildSpec() object {
 			object{"name": "parts", "mountPath": podParts})
 	}
 	if p.downloadsData {
-		addInit("download", []string{"data", "get", p.launch.Download, "--data=" + launch.PodData})
+		addInit(downloadContainer, []string{"data", "get", p.launch.Download, "--data=" + launch.PodData})
 	}
 	if len(inits) > 0 {
 		p.spec["initContainers"] = inits
@@ -161,11 +161,12 @@ func (p *pod) buildSpec() object {
 	return p.spec
 }
 
-// mainContainer is the name of every pod's only container.
-const mainContainer = "weir"
-
-// unpackContainer is the name of the init container that provides the project.
-const unpackContainer = "unpack"
+// The names of weir's containers.
+const (
+	mainContainer     = "weir"
+	unpackContainer   = "unpack" // an init container that provides the project
+	downloadContainer = "download"
+)
 
 func (p *pod) buildTemplate() object {
 	return applyPodPatch(object{"metadata": object{"labels": p.launch.buildLabels(p.role)}, "spec": p.buildSpec()}, p.patch)
