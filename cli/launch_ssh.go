@@ -14,11 +14,13 @@ import (
 	"weir/cli/internal/launch"
 	"weir/cli/internal/launch/ssh"
 	"weir/config"
+	"weir/problem/program"
 )
 
 type launchSSHCmd struct {
 	Config   string   `arg:"" builtin:"" help:"The config of the run, a YAML file."`
-	Machines []string `arg:"" help:"An ssh destination or alias for each worker, such as ada@10.0.0.1. The first ones run the nodes too; DESTINATION=ADDRESS says where the others reach such a machine."`
+	Machines []string `arg:"" optional:"" help:"An ssh destination or alias for each worker, such as ada@10.0.0.1. The first ones run the nodes too; DESTINATION=ADDRESS says where the others reach such a machine."`
+	Hostfile string   `placeholder:"F" help:"A file with the machines, as for MPI or DeepSpeed. slots=N gives a machine N trainer processes."`
 	Set      []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key. May be repeated."`
 	Nodes    int      `placeholder:"N" help:"Number of coordinator nodes (default: 3, or 1 with fewer machines)."`
 	Name     string   `placeholder:"NAME" help:"Name of the launch (default: that of the run)."`
@@ -41,6 +43,10 @@ Example:
 
 // Run writes a launch. A command line that release 0.5.0 accepted writes the files that it did.
 func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
+	slots, err := c.readHostFile()
+	if err != nil {
+		return err
+	}
 	if c.Nodes == 0 {
 		if c.Nodes = 1; len(c.Machines) >= 3 {
 			c.Nodes = 3
@@ -50,7 +56,10 @@ func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if c.Name+c.Data != "" || c.GPUs != 0 || c.Port != 0 || len(c.Env)+len(c.Secret)+len(c.Setup) > 0 ||
+	for i, n := range slots {
+		machines[i].Slots = n
+	}
+	if c.Name+c.Data+c.Hostfile != "" || c.GPUs != 0 || c.Port != 0 || len(c.Env)+len(c.Secret)+len(c.Setup) > 0 ||
 		slices.ContainsFunc(c.Machines, func(m string) bool { return strings.Contains(m, "=") }) {
 		return c.writeLaunch(term, machines)
 	}
@@ -62,6 +71,44 @@ func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
 		fmt.Fprintf(term.Err, "weir: warning: there is no new launch: %v\n", err)
 	}
 	return nil
+}
+
+// readHostFile sets the machines if a file names them, and returns their slots.
+func (c *launchSSHCmd) readHostFile() (slots []int, err error) {
+	if (c.Hostfile == "") == (len(c.Machines) == 0) {
+		return nil, console.Usagef("name the machines either after the config or with --hostfile")
+	}
+	if c.Hostfile == "" {
+		return nil, nil
+	}
+	text, err := config.ReadFile(c.Hostfile)
+	var entries []ssh.HostEntry
+	if err == nil {
+		entries, err = ssh.ParseHostFile(string(text))
+	}
+	if err != nil {
+		return nil, console.Usagef("--hostfile %s: %v", c.Hostfile, err)
+	}
+	for _, e := range entries {
+		c.Machines, slots = append(c.Machines, e.Destination), append(slots, e.Slots)
+	}
+	return slots, nil
+}
+
+// settleSlots says what the slots of a host file do. The config wins if it decides the number of trainers.
+func settleSlots(term console.Terminal, cfg config.Config, s launch.Spec) {
+	if !slices.ContainsFunc(s.Machines, func(m launch.Machine) bool { return m.Slots > 0 }) {
+		return
+	}
+	if p, isProgram := cfg.Problem.Config.(program.Config); isProgram && p.Processes == 0 && !p.Isolate {
+		fmt.Fprintln(term.Err, "weir: each slot of the host file is a trainer process; --gpus says how many GPUs those of a machine share")
+		return
+	}
+	fmt.Fprintln(term.Err, "weir: warning: the host file's slots are unused: they count trainer processes, "+
+		"and the config has a built-in model, problem.processes or problem.isolate")
+	for i := range s.Machines {
+		s.Machines[i].Slots = 0
+	}
 }
 
 func (c *launchSSHCmd) writeLaunch(term console.Terminal, machines []launch.Machine) (err error) {
@@ -76,10 +123,11 @@ func (c *launchSSHCmd) writeLaunch(term console.Terminal, machines []launch.Mach
 		Config: c.Config, modelFlags: modelFlags{Set: c.Set, Workers: len(machines)},
 		launchFlags: launchFlags{Name: c.Name, Out: c.Out, CPUs: 1, GPUs: c.GPUs},
 	}
-	_, plan, project, err := run.planRun(term, &s)
+	cfg, plan, project, err := run.planRun(term, &s)
 	if err != nil {
 		return err
 	}
+	settleSlots(term, cfg, s)
 	s.Needs = launch.Needs{GPUs: c.GPUs, AssignsDevices: s.Needs.AssignsDevices} // a worker has its whole machine
 	return run.createLaunch(term, s, plan, project)
 }

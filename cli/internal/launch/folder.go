@@ -305,4 +305,5 @@ func (l *Launch) ReopenResults() error {
 type Machine struct {
 	Destination string
 	Address     string `json:",omitempty"` // at which the other machines reach its node
+	Slots       int    `json:",omitzero"`  // its trainer processes, from a host file
 }

@@ -55,7 +55,9 @@ func (l layout) listHostProcesses() (all []Process) {
 		all = append(all, Process{nodeRole, id, l.Machines[i].Destination, slices.Clip(flags)})
 	}
 	for i, m := range slices.Concat(l.Machines, l.AddedMachines) {
-		all = append(all, Process{workerRole, l.Plan.NameWorker(i), m.Destination, slices.Concat(flags, l.Needs.BuildWorkerFlags(nil))})
+		needs := l.Needs
+		needs.Processes = m.Slots
+		all = append(all, Process{workerRole, l.Plan.NameWorker(i), m.Destination, slices.Concat(flags, needs.BuildWorkerFlags(nil))})
 	}
 	return all
 }

@@ -41,7 +41,7 @@ func ResolveMachines(ctx context.Context, args []string, nodes int) (machines []
 				address = found[1]
 			}
 		}
-		machines = append(machines, launch.Machine{destination, cmp.Or(address, parts[1])})
+		machines = append(machines, launch.Machine{Destination: destination, Address: cmp.Or(address, parts[1])})
 	}
 	return machines, nil
 }

@@ -144,10 +144,17 @@ func (h *Hosts) printCommand(machine string, in *input, command string) error {
 }
 
 func (h *Hosts) callSSH(ctx context.Context, machine string, in *input, out *markedOutput, line string) (err error) {
-	if args := buildSSHArgs(machine, line); in == nil {
-		err = h.Run(ctx, nil, nil, out, "ssh", args...)
-	} else {
-		err = launch.PipeData(in.write, func(r io.Reader) error { return h.Run(ctx, nil, r, out, "ssh", args...) })
+	call := func(options ...string) error {
+		args := append(options, buildSSHArgs(machine, line)...)
+		if in == nil {
+			return h.Run(ctx, nil, nil, out, "ssh", args...)
+		}
+		return launch.PipeData(in.write, func(r io.Reader) error { return h.Run(ctx, nil, r, out, "ssh", args...) })
+	}
+	// A terminal would change the bytes of an archive. OpenSSH before 7.6 refuses the option RemoteCommand, so
+	// it is given only if the user's config has one. ssh says so before it connects.
+	if err = call("-o", "RequestTTY=no"); strings.Contains(fmt.Sprint(err), "Cannot execute command-line and remote command") {
+		err = call("-o", "RequestTTY=no", "-o", "RemoteCommand=none")
 	}
 	if err = cmp.Or(err, out.checkComplete()); err != nil {
 		return fmt.Errorf("%s: %w", machine, err)
@@ -232,7 +239,7 @@ func (h *Hosts) prepareUpload(content *input) (in *input, command string, err er
 	}
 	command += fmt.Sprintf(` && { [ $(wc -c <"$f.new") -eq %d ] || { echo "only a part of $f has arrived" >&2; false; }; }`, whole.Len())
 	return &input{write: func(w io.Writer) error {
-		_, err := whole.WriteTo(w)
+		_, err := w.Write(whole.Bytes())
 		return err
 	}}, command, nil
 }
