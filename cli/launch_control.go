@@ -238,7 +238,7 @@ type launchScaleCmd struct {
 	Workers int      `placeholder:"N" help:"The new number of workers."`
 	Add     []string `placeholder:"DESTINATION" help:"Over ssh, add a worker on this machine. May be repeated."`
 	Remove  []string `placeholder:"WORKER" help:"Over ssh, remove this worker, or the one on this machine. May be repeated."`
-	Force   bool     `help:"Over ssh, remove a worker whose machine is lost. Its clients continue without their state."`
+	Force   bool     `help:"Over ssh, give up a lost machine with its worker and its node. Its clients continue without their state."`
 }
 
 // Run changes the workers.
@@ -250,13 +250,14 @@ func (c *launchScaleCmd) Run(ctx context.Context, term console.Terminal) error {
 			return console.Usagef("--add, --remove and --force are for a launch over ssh: use --workers")
 		case namesMachines == (c.Workers != 0):
 			return console.Usagef("give either --workers with at least 1, or over ssh --add and --remove")
-		case namesMachines:
-			workers = len(l.Plan.Workers) + len(c.Add) - len(c.Remove)
 		}
-		if err := l.Plan.CheckWorkerCount(workers); err != nil && l.Nodes > 0 {
+		if err := l.Plan.CheckWorkerCount(workers); err != nil && l.Nodes > 0 && !namesMachines {
 			return err
 		}
 		err := b.Scale(ctx, launch.Resize{Workers: c.Workers, Add: c.Add, Remove: c.Remove, IsForced: c.Force})
+		if namesMachines {
+			workers = len(l.Plan.Workers)
+		}
 		if err == nil {
 			_, err = fmt.Fprintf(term.Out, "%s has %s\n", l.Name, words.Count(workers, "worker"))
 		}

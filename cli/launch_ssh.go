@@ -52,7 +52,7 @@ func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
 			c.Nodes = 3
 		}
 	}
-	machines, err := ssh.ResolveMachines(ctx, c.Machines, c.Nodes)
+	machines, err := ssh.ResolveMachines(ctx, launch.RunProgram, c.Machines, c.Nodes)
 	if err != nil {
 		return err
 	}

@@ -90,6 +90,10 @@ type Launch struct {
 	MaxWorkers int
 	// AddedMachines follow Machines: worker-N runs on machine N of both lists together.
 	AddedMachines []Machine `json:",omitempty"`
+	// MovedNodes has the machines of the nodes that have replaced lost ones. Any other node-N runs on machine N.
+	MovedNodes map[string]Machine `json:",omitempty"`
+	// LostMachines were given up. They are asked for their files, but need not answer.
+	LostMachines []string `json:",omitempty"`
 
 	Trainer    string `json:",omitempty"` // the program that problem.command starts
 	StartModel string `json:",omitempty"` // the file on this machine from which problem.start was copied

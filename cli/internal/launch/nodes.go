@@ -27,9 +27,9 @@ const (
 	unreachablePrefix = "reaches no node: "
 )
 
-// BuildStopArgs returns the arguments with which weir ends a run.
-func BuildStopArgs(configPath, clusterPath, keysDir string) []string {
-	return []string{"nodes", "stop", "--config=" + configPath, "--cluster=" + clusterPath, "--keys=" + keysDir}
+// BuildControlArgs returns the arguments of a subcommand of weir nodes, such as stop.
+func BuildControlArgs(configPath, clusterPath, keysDir string, command ...string) []string {
+	return slices.Concat([]string{"nodes"}, command, []string{"--config=" + configPath, "--cluster=" + clusterPath, "--keys=" + keysDir})
 }
 
 // QueryStatus runs weir status through run, and returns nil if no node answers.

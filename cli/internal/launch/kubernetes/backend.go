@@ -196,7 +196,7 @@ func (k *backend) StopRun(ctx context.Context) error {
 	}
 	err = errors.New(cmp.Or(o.findFailure(k.Nodes, time.Now()), strings.Join(o.explainDelays(time.Now()), "\n"), "no node runs yet"))
 	for _, p := range o.selectItems("Pod", "node").selectReachable() {
-		if err = k.runInPod(ctx, p.Metadata.Name, nil, k.term.Out, launch.BuildStopArgs(podConfig, podCluster, podOperatorKeys)...); err == nil {
+		if err = k.runInPod(ctx, p.Metadata.Name, nil, k.term.Out, launch.BuildControlArgs(podConfig, podCluster, podOperatorKeys, "stop")...); err == nil {
 			break
 		}
 	}

@@ -208,7 +208,7 @@ func (s *backend) StopRun(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	args := launch.BuildStopArgs(s.JoinPath(launch.ProjectFolder, record.ConfigFile), s.JoinPath(launch.ClusterFile), s.JoinPath(launch.KeysFolder, launch.OperatorKeys))
+	args := launch.BuildControlArgs(s.JoinPath(launch.ProjectFolder, record.ConfigFile), s.JoinPath(launch.ClusterFile), s.JoinPath(launch.KeysFolder, launch.OperatorKeys), "stop")
 	return s.run(ctx, nil, nil, s.term.Out, self, args...)
 }
 

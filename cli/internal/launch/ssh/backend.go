@@ -51,8 +51,8 @@ func (l layout) listHostProcesses() (all []Process) {
 	} else if l.Data != "" {
 		flags = append(flags, "--data="+path.Join("../..", strings.TrimPrefix(l.Data, "~/")))
 	}
-	for i, id := range l.Plan.Nodes {
-		all = append(all, Process{nodeRole, id, l.Machines[i].Destination, slices.Clip(flags)})
+	for _, id := range l.Plan.Nodes {
+		all = append(all, Process{nodeRole, id, l.locateNode(id).Destination, slices.Clip(flags)})
 	}
 	for i, m := range slices.Concat(l.Machines, l.AddedMachines) {
 		needs := l.Needs
@@ -131,7 +131,7 @@ func (s *backend) Start(ctx context.Context) error {
 	if in.findOutcome() != "" {
 		return s.RefuseFinished()
 	}
-	if err := in.findInPhases(phaseUnreachable); err != nil && (isNew || len(selectRole(processes, nodeRole)) <= s.Nodes/2) {
+	if err := in.findInPhases(phaseUnreachable); err != nil && (isNew || len(selectRole(processes, nodeRole)) <= len(s.Plan.Nodes)/2) {
 		return err
 	}
 	(&launch.NotePrinter{Out: s.term.Err}).PrintNew(in.listInPhases(phaseUnreachable)...)
@@ -195,7 +195,7 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 	resume := "\ncontinue with " + s.FormatCommand("start")
 	hasEnded, isIdle := in.findOutcome() != "", len(in.selectProcesses(isAlive)) == 0
 	isEnding := in.findInPhases(phaseSaving, phaseFinished) != nil
-	isStuck := !hasEnded && !isEnding && (in.countAlive(workerRole) == 0 || in.countAlive(nodeRole) <= s.Nodes/2)
+	isStuck := !hasEnded && !isEnding && (in.countAlive(workerRole) == 0 || in.countAlive(nodeRole) <= len(s.Plan.Nodes)/2)
 	lingerTime := s.lingering.measureDuration(hasEnded && in.findInPhases(phaseSaving) == nil)
 	stuckTime := s.stuck.measureDuration(isStuck || isIdle)
 	switch failure := in.findInPhases(phaseFailed); {
@@ -236,17 +236,7 @@ func (s *backend) StopRun(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	nodes := selectRole(in.selectProcesses(isAlive), nodeRole)
-	if len(nodes) == 0 {
-		return fmt.Errorf("no node of %s runs: %s says more", s.Name, s.FormatCommand("wait"))
-	}
-	if err := h.sendKeys(ctx, nodes[0].Machine, launch.OperatorKeys); err != nil {
-		return err
-	}
-	keysDir := launch.KeysFolder + "/" + launch.OperatorKeys
-	command := fmt.Sprintf("trap 'rm -r %s' EXIT; ./weir %s", keysDir,
-		quoteWords(launch.BuildStopArgs(h.settings.Config, launch.ClusterFile, keysDir)...))
-	return h.runRemotely(ctx, nodes[0].Machine, nil, s.term.Out, h.inDir(command))
+	return s.controlNodes(ctx, h, in, s.term.Out, "stop")
 }
 
 // Fetch implements launch.Backend. The record of one node is enough.
@@ -255,7 +245,9 @@ func (s *backend) Fetch(ctx context.Context, dir string, _ launch.Stage) error {
 	return launch.WrapMissing(h.visitMachines(s.listHostProcesses(), io.Discard, func(machine string, own []Process, _ io.Writer) error {
 		var there strings.Builder
 		err := h.runRemotely(ctx, machine, nil, &there, h.inDir("pwd"))
-		if err == nil {
+		if err != nil && slices.Contains(s.LostMachines, machine) {
+			return nil
+		} else if err == nil {
 			err = cmp.Or(s.WriteOrigin(dir, own[0].ID, path.Join(strings.TrimSpace(there.String()), launch.ProjectFolder)),
 				h.copyLogs(ctx, own, filepath.Join(dir, local.FetchedFolder)))
 		}
@@ -277,7 +269,8 @@ func (s *backend) Fetch(ctx context.Context, dir string, _ launch.Stage) error {
 
 // CopyLogs implements launch.Backend.
 func (s *backend) CopyLogs(ctx context.Context, dir string) error {
-	return launch.WrapMissing(s.newHosts(s.layout).copyLogs(ctx, s.listHostProcesses(), dir))
+	processes := slices.DeleteFunc(s.listHostProcesses(), func(p Process) bool { return slices.Contains(s.LostMachines, p.Machine) })
+	return launch.WrapMissing(s.newHosts(s.layout).copyLogs(ctx, processes, dir))
 }
 
 // Scale implements launch.Backend.
@@ -290,6 +283,7 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 	if err != nil {
 		return err
 	}
+	resized.LostMachines = s.listLostMachines(in, r)
 	save := func(l *launch.Launch) error { return cmp.Or(l.Save(), layout{l}.writeCluster(), l.ReopenResults()) }
 	var installed []string
 	err = h.changeWorkers(ctx, in, workerChange{
@@ -311,7 +305,11 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 			err = errors.Join(err, h.runRemotely(context.WithoutCancel(ctx), machine, nil, nil, "rm -rf "+h.Dir))
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	*s.Launch = *resized
+	return s.replaceLostNodes(ctx)
 }
 
 // planMachines returns a copy of the launch with other workers. A machine that returns gets its old worker.
@@ -330,7 +328,8 @@ func (s *backend) planMachines(r launch.Resize) (*launch.Launch, []launch.Move, 
 	}
 	for _, name := range r.Remove {
 		id := findWorker(true, name)
-		if id == "" {
+		hasNode := slices.ContainsFunc(s.Plan.Nodes, func(node string) bool { return s.locateNode(node).Destination == name })
+		if id == "" && (!hasNode || !r.IsForced) {
 			return nil, nil, console.Usagef("--remove %s: must be a worker's machine, or one of %s", name, strings.Join(names, ", "))
 		}
 		names = slices.DeleteFunc(names, func(other string) bool { return other == id })
@@ -363,7 +362,8 @@ func (s *backend) Delete(ctx context.Context, isForced bool) error {
 	}
 	h := s.newHosts(s.layout)
 	in := h.inspectProcesses(ctx, s.listHostProcesses())
-	if err := cmp.Or(ctx.Err(), in.findInPhases(phaseUnreachable)); err != nil && (!isForced || ctx.Err() != nil) {
+	needed := slices.DeleteFunc(slices.Clone(in), func(p processState) bool { return slices.Contains(s.LostMachines, p.Machine) })
+	if err := cmp.Or(ctx.Err(), needed.findInPhases(phaseUnreachable)); err != nil && (!isForced || ctx.Err() != nil) {
 		return fmt.Errorf("%w\nnothing is deleted: --force skips that machine", err)
 	}
 	for _, own := range groupByMachine(in.selectProcesses(func(p processState) bool { return !isAnswering(p) })) {
@@ -385,7 +385,8 @@ func (s *backend) Update(ctx context.Context, p launch.Project) error {
 	}
 	h, in, err := s.inspectLaunch(ctx)
 	if err = cmp.Or(err, in.findInPhases(phaseUnreachable)); err != nil {
-		return fmt.Errorf("%w\nnothing is changed: an update needs all machines; a new launch can take the model as problem.start", err)
+		return fmt.Errorf("%w\nnothing is changed: an update needs all machines; give up a lost one with %s --remove MACHINE --force "+
+			"while the run is paused, or give a new launch the model as problem.start", err, s.FormatCommand("scale"))
 	}
 	if err := h.stopProcesses(ctx, in.selectProcesses(isAlive), io.Discard); err != nil {
 		return err

@@ -24,7 +24,7 @@ var (
 
 // ResolveMachines reads arguments of the form DESTINATION or DESTINATION=ADDRESS. Only this machine knows
 // its ssh aliases, so a node's address is the host name behind one.
-func ResolveMachines(ctx context.Context, args []string, nodes int) (machines []launch.Machine, err error) {
+func ResolveMachines(ctx context.Context, run launch.Runner, args []string, nodes int) (machines []launch.Machine, err error) {
 	if nodes > len(args) {
 		return nil, console.Usagef("--nodes %d: must be at most %d, the number of machines", nodes, len(args))
 	}
@@ -36,7 +36,7 @@ func ResolveMachines(ctx context.Context, args []string, nodes int) (machines []
 		}
 		if address == "" && i < nodes && net.ParseIP(parts[1]) == nil {
 			var settings strings.Builder
-			_ = launch.RunProgram(ctx, nil, nil, &settings, "ssh", "-G", destination) // it connects to nothing; without an answer the name stays
+			_ = run(ctx, nil, nil, &settings, "ssh", "-G", destination) // it connects to nothing; without an answer the name stays
 			if found := hostNamePattern.FindStringSubmatch(settings.String()); found != nil {
 				address = found[1]
 			}
@@ -54,8 +54,8 @@ func (l layout) writeFiles(project launch.Project) error {
 
 func (l layout) writeCluster() error {
 	var nodes []config.Node
-	for i, id := range l.Plan.Nodes {
-		n := config.Node{ID: id, Host: l.Machines[i].Address}
+	for _, id := range l.Plan.Nodes {
+		n := config.Node{ID: id, Host: l.locateNode(id).Address}
 		if port := l.FirstPort; port != 0 {
 			n.Raft, n.NATS, n.Routes, n.HTTP = port, port+1, port+2, port+3
 		}

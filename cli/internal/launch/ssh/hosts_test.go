@@ -46,7 +46,7 @@ func FuzzReports(f *testing.F) {
 func TestProcessesOfAnUpdatedLaunchAwaitTheResume(t *testing.T) {
 	for _, isUpdated := range []bool{false, true} {
 		l := layout{&launch.Launch{IsUpdated: isUpdated}}
-		l.Machines, l.Plan.Nodes = []launch.Machine{{Destination: "a"}}, []string{"node-1"}
+		l.Machines, l.Plan.Nodes = []launch.Machine{{Destination: "a"}}, []string{"node-0"}
 		for _, p := range l.listHostProcesses() {
 			if slices.Contains(p.Flags, "--resume") != isUpdated {
 				t.Errorf("updated: %v, but %s has the flags %v", isUpdated, p.ID, p.Flags)
