@@ -6,30 +6,36 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"weir/cli/console"
 	"weir/cli/internal/display"
 	"weir/cli/internal/launch"
 	"weir/cli/internal/runfolder"
+	"weir/config"
 	"weir/internal/words"
 	"weir/record"
 )
 
-type launchUpdateCmd struct{ launchArg }
+type launchUpdateCmd struct {
+	launchArg
+	Set []string `sep:"none" placeholder:"KEY=VALUE" help:"Change a key of the section stop, also of a finished run. May be repeated."`
+}
 
 func (launchUpdateCmd) Help() string {
-	return `The run keeps its config, its model, its clients' states and the files that its trainers have written. The results so far are
-fetched first, and code.json records the version after which the code changed.
+	return `The run keeps its model, its clients' states, the files that its trainers have written, and its config except for --set. The
+results so far are fetched first, and code.json records the version after which the code changed.
 
-Example:
+Examples:
 
-  weir launch update launches/train`
+  weir launch update launches/train
+  weir launch update launches/train --set stop.versions=2000`
 }
 
 // Run continues a run with the present files of its project.
 func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
-		cfg, err := l.LoadSourceConfig()
+		cfg, err := c.loadConfig(l)
 		if err != nil {
 			return err
 		}
@@ -37,7 +43,7 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 		if err != nil {
 			return err
 		}
-		results, err := fetchBeforeUpdate(ctx, term, l, b)
+		results, err := fetchBeforeUpdate(ctx, term, l, b, len(c.Set) > 0)
 		if err != nil {
 			return err
 		}
@@ -49,7 +55,11 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 		if err = cmp.Or(err, copyCodeRecord(results, l.Dir)); err != nil {
 			return err
 		}
-		fmt.Fprintf(term.Err, "weir: %s; the run keeps its config\n", notice)
+		kept := "the run keeps its config"
+		if len(c.Set) > 0 {
+			kept += ", except for " + display.ReplaceUnprintable(strings.Join(c.Set, ", "))
+		}
+		fmt.Fprintf(term.Err, "weir: %s; %s\n", notice, kept)
 		err = startLaunch(ctx, term, l, b)
 		if undone := (*launch.UndoneError)(nil); errors.As(err, &undone) { // only the start was undone
 			return fmt.Errorf("%w\nthe launch has the new code, but does not run: correct the error, and repeat this command", undone.Cause)
@@ -58,8 +68,30 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 	})
 }
 
+// loadConfig returns the launch's config with the new stop conditions.
+func (c *launchUpdateCmd) loadConfig(l *launch.Launch) (config.Config, error) {
+	before, err := l.LoadSourceConfig()
+	if err != nil || len(c.Set) == 0 {
+		return before, err
+	}
+	for _, set := range c.Set {
+		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(key+".", "stop.") {
+			return before, console.Usagef("--set %s: %s cannot change during a run, only the keys of the section stop: "+
+				"give a new launch the fetched model as problem.start", set, key)
+		}
+	}
+	cfg, err := l.LoadSourceConfig(c.Set...)
+	if err != nil {
+		return cfg, err
+	}
+	if differences := config.DifferencesExceptStop(before.Shared(), cfg.Shared()); len(differences) > 0 {
+		return cfg, console.Usagef("--set: another key follows from the stop conditions, and cannot change: %s", differences[0])
+	}
+	return cfg, cfg.CheckResumedStop(before.Shared())
+}
+
 // fetchBeforeUpdate returns the folder with the results so far, or why the run cannot take other code.
-func fetchBeforeUpdate(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend) (string, error) {
+func fetchBeforeUpdate(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend, isExtended bool) (string, error) {
 	state, err := b.Observe(ctx)
 	if err != nil {
 		return "", err
@@ -71,10 +103,26 @@ func fetchBeforeUpdate(ctx context.Context, term console.Terminal, l *launch.Lau
 	if err != nil {
 		return "", err
 	}
-	if s, isComplete, _ := record.ReadSummary(results); isComplete && hasEnded(s) && s.StoppedBy != "error" {
-		return "", console.Usagef("%s has ended (%s): %s", l.Name, s.StoppedBy, adviseNewLaunch(results))
+	switch s, isComplete, _ := record.ReadSummary(results); {
+	case !isComplete || !hasEnded(s) || s.StoppedBy == "error":
+	case s.StoppedBy == "diverged":
+		return "", console.Usagef("%s has ended (%s): %s", l.Name, s.StoppedBy, adviseAfterDivergence(results, s))
+	case !config.IsStopCondition(s.StoppedBy):
+		return "", console.Usagef("%s has ended (%s): %s", l.Name, s.StoppedBy, adviseNewLaunch(filepath.Join(results, record.ResultFiles[0])))
+	case !isExtended:
+		return "", console.Usagef("%s has ended (%s): to train it further, repeat this command with a later stop.%[2]s after --set",
+			l.Name, s.StoppedBy)
 	}
 	return results, nil
+}
+
+// adviseAfterDivergence never names the final model, which the divergence has ruined.
+func adviseAfterDivergence(results string, s record.Summary) string {
+	best := record.SavedModel{IsBest: true}.Path(results)
+	if s.BestModel != nil && s.BestModel.Version < s.Versions && runfolder.PathExists(best, "") {
+		return "lower local.lr, and " + adviseNewLaunch(best)
+	}
+	return "lower local.lr, and launch it with a new --name; checkpoint.best would have kept a model to begin from"
 }
 
 // adviseAfterFailedLaunch returns the next step if an error has ended the fetched run, and otherwise "".
@@ -85,13 +133,13 @@ func adviseAfterFailedLaunch(l *launch.Launch) string {
 	case l.Format > 1:
 		return "correct the program, and continue the run with " + l.FormatCommand("update")
 	case s.Versions > 0:
-		return "correct the program, and " + adviseNewLaunch(results)
+		return "correct the program, and " + adviseNewLaunch(filepath.Join(results, record.ResultFiles[0]))
 	}
 	return ""
 }
 
-func adviseNewLaunch(results string) string {
-	return "launch it with a new --name and --set " + words.ShellQuote("problem.start="+filepath.Join(results, record.ResultFiles[0]))
+func adviseNewLaunch(model string) string {
+	return "launch it with a new --name and --set " + words.ShellQuote("problem.start="+model)
 }
 
 // recordLaunchedCode records the code of a new launch's run. Every fetch copies that record.
