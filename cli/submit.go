@@ -33,6 +33,7 @@ type submitCmd struct {
 	Quiet      bool `short:"q" help:"Print only the run's address."`
 
 	Resume bool     `help:"Submit a finished run again, such as team:17, starting from its newest model."`
+	Files  string   `placeholder:"DIR" help:"With --resume, send the present files of the program's folder DIR in place of the old run's."`
 	Over   []string `sep:"none" placeholder:"KEY=A,B" help:"Grid search: submit a run for each of these values. Several keys give all combinations."`
 	Seeds  int      `placeholder:"N" help:"Submit each config with the seeds 1 to N (default: once, with the config's seed)."`
 
@@ -55,7 +56,8 @@ Examples:
   weir submit chest.yaml --set local.lr=0.03 --set clients.minimum=3
   weir submit chest.yaml --sites st-mary,karolinska --dry-run
   weir submit chest.yaml --over local.lr=0.01,0.03 --seeds 3
-  weir submit --resume team:17`
+  weir submit --resume team:17
+  weir submit --resume team:17 --files .`
 }
 
 // siteAnswerTimeout is how long weir submit waits for the sites' answers before it prints the
@@ -64,6 +66,9 @@ const siteAnswerTimeout = 2 * time.Second
 
 // Run submits a run, or the runs of a sweep.
 func (c *submitCmd) Run(ctx context.Context, term console.Terminal) error {
+	if c.Files != "" && !c.Resume {
+		return console.Usagef("--files is for --resume: a new run always has the present files")
+	}
 	if c.Resume {
 		tempDir, err := os.MkdirTemp("", "weir-resume-")
 		if err != nil {

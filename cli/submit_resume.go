@@ -13,7 +13,9 @@ import (
 	"weir/cli/console"
 	"weir/cli/internal/display"
 	"weir/cli/internal/remote"
+	"weir/cli/internal/runfolder"
 	"weir/config"
+	"weir/problem/program"
 	"weir/record"
 	"weir/service"
 	"weir/service/bundle"
@@ -31,6 +33,9 @@ func (c *submitCmd) pack(cfg config.Config) (bundle.Bundle, error) {
 	if c.resumeSource.bundleFolder == "" {
 		return bundle.PackWithModel(c.Config, cfg, c.resumeSource.modelPath)
 	}
+	if c.Files != "" {
+		return bundle.ReplaceFiles(c.resumeSource.bundleFolder, c.Files, cfg, c.resumeSource.modelPath)
+	}
 	return bundle.Repack(c.resumeSource.bundleFolder, cfg, c.resumeSource.modelPath)
 }
 
@@ -47,6 +52,9 @@ func (c *submitCmd) prepareResume(ctx context.Context, term console.Terminal, te
 	if cfg.Privacy.Enabled() {
 		return console.Usagef("--resume %s: not possible with privacy.kind %s: the new model would depend on two runs, but state the "+
 			"epsilon of one; to accept that, fetch the model and submit the config with problem.start", f.Address(), cfg.Privacy.Name())
+	}
+	if err := c.checkResumedFiles(term, cfg, f.Address()); err != nil {
+		return err
 	}
 	saved, err := f.FindNewestModel(ctx)
 	if err != nil && (!member.HasStatus(err, http.StatusNotFound) || f.State == service.Done) {
@@ -76,6 +84,27 @@ func (c *submitCmd) prepareResume(ctx context.Context, term console.Terminal, te
 		fmt.Fprintf(term.Err, "weir: starting a new run from version %d of %s\n", saved.Version, f.Address())
 	}
 	c.Set = slices.Concat(sets, []string{"problem.start=" + strconv.Quote(c.resumeSource.modelPath)}, c.Set)
+	return nil
+}
+
+// checkResumedFiles says that a resumed run keeps its code, or checks that --files has that run's program.
+func (c *submitCmd) checkResumedFiles(term console.Terminal, cfg config.Config, run string) error {
+	p, hasProgram := cfg.Problem.Config.(program.Config)
+	switch {
+	case c.Files == "" && hasProgram:
+		fmt.Fprintf(term.Err, "weir: the new run has the code of %s, without your later edits; to send them, add --files and the program's folder\n", run)
+	case c.Files == "":
+	case !hasProgram:
+		return console.Usagef("--files %s: %s has a built-in model, and no program: remove the flag", c.Files, run)
+	case !runfolder.PathExists(c.Files, ""):
+		return console.Usagef("--files %s: there is no such folder", c.Files)
+	default:
+		for _, word := range p.Command {
+			if filepath.IsLocal(word) && runfolder.PathExists(string(p.Folder), word) && !runfolder.PathExists(c.Files, word) {
+				return console.Usagef("--files %s: has no %s, which %s starts: name the program's folder", c.Files, word, run)
+			}
+		}
+	}
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"weir/config"
 	"weir/internal/safetensors"
+	"weir/record"
 )
 
 // ResumeModelPath is the name, among a bundle's files, of the model from which a resumed run
@@ -55,6 +56,24 @@ func Repack(folder string, cfg config.Config, model string) (b Bundle, err error
 		return b, err
 	}
 	return b, checkSizeLimits("the resumed run", b.Files)
+}
+
+// ReplaceFiles is Repack with the present files of the folder dir in place of the bundle's.
+func ReplaceFiles(folder, dir string, cfg config.Config, model string) (Bundle, error) {
+	if model == "" && IsResumed(&cfg, folder) { // the run has made no version since it was resumed
+		model = string(cfg.Problem.Start)
+	}
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return Bundle{}, err
+	}
+	rewritePaths(&cfg, func(_, path string) string {
+		if name, err := filepath.Rel(filepath.Join(folder, FilesFolder), path); err == nil && filepath.IsLocal(name) && path != model {
+			return filepath.Join(dir, name)
+		}
+		return path
+	})
+	return PackWithModel(filepath.Join(dir, record.ConfigFile), cfg, model) // only the file's folder counts
 }
 
 // IsResumed reports whether the config of a bundle that was unpacked into folder starts from the
