@@ -273,21 +273,26 @@ type launchDeleteCmd struct {
 // Run removes a launch, unless that would lose a result.
 func (c *launchDeleteCmd) Run(ctx context.Context, term console.Terminal) error {
 	err := c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
-		if !c.Force {
-			if err := repeatUnverifiedFetch(ctx, term, l, b); err != nil {
-				return err
-			}
-			if err := checkNothingIsLost(ctx, l, b); err != nil {
-				return err
-			}
-		}
-		return b.Delete(ctx, c.Force)
+		return c.deleteState(ctx, term, l, b)
 	})
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(term.Out, "%s is deleted\n", c.Dir)
 	return os.RemoveAll(c.Dir)
+}
+
+// deleteState removes what the cluster has of a launch.
+func (c *launchDeleteCmd) deleteState(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend) error {
+	if !c.Force {
+		if err := repeatUnverifiedFetch(ctx, term, l, b); err != nil {
+			return err
+		}
+		if err := checkNothingIsLost(ctx, l, b); err != nil {
+			return err
+		}
+	}
+	return b.Delete(ctx, c.Force)
 }
 
 // repeatUnverifiedFetch fetches the results again if an earlier release has, since it may have left some behind.
