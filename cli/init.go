@@ -25,8 +25,21 @@ var (
 	starterConfigYAML string
 )
 
+// The starter scripts that keep their own loop or trainer, and their config without its methods.
+var (
+	//go:embed start/script.py
+	starterScriptSource string
+	//go:embed start/script_transformers.py
+	starterTransformersSource string
+	//go:embed start/script.yaml
+	starterScriptYAML string
+)
+
 type initCmd struct {
 	Dir string `arg:"" optional:"" default:"." name:"folder" help:"Folder for the files (default: ., the current folder)."`
+
+	Script       bool `help:"Write a training script with its own loop, and its config for four sites."`
+	Transformers bool `help:"Like --script, but the script uses transformers.Trainer."`
 }
 
 func (initCmd) Help() string {
@@ -34,33 +47,29 @@ func (initCmd) Help() string {
 train-thin-links.yaml the five methods for thin links. Existing files are never overwritten.
 In the folder of a Flower app, it writes only weir.yaml.
 
-Example:
+With --script or --transformers it writes only train.py and train.yaml: an ordinary script with AdamW, warm-up and cosine decay,
+which also runs alone, and a config with one budget of steps and the methods of fine-tune.yaml.
 
-  weir init digits`
+Examples:
+
+  weir init digits
+  weir init --script tuning`
 }
 
 // Run writes the starter files. It writes nothing if any of them exists.
 func (c *initCmd) Run(term console.Terminal) error {
+	if c.Script || c.Transformers {
+		return c.writeScript(term)
+	}
 	if dir, found := flower.FindAppFolder(c.Dir); found && flower.IsProject(dir) {
 		return flower.WriteStarterConfig(term, dir)
 	}
 	in := func(name string) string { return filepath.Join(c.Dir, name) }
 	self, _ := os.Executable() //nolint:errcheck // on failure, the commands on PATH are used
-	trainConfig := strings.Replace(starterConfigYAML, "[python,", "["+flower.PythonCommand(self)+",", 1)
+	trainConfig := withOwnPython(starterConfigYAML, self)
 	files := map[string]string{"quickstart.yaml": config.Quickstart, "train.py": starterTrainerSource, "train.yaml": trainConfig}
-	names := slices.Sorted(maps.Keys(files))
-	for _, name := range names {
-		if _, err := os.Lstat(in(name)); !errors.Is(err, fs.ErrNotExist) {
-			return console.Usagef("%s is there already, and stays as it is: weir init FOLDER writes into another folder", in(name))
-		}
-	}
-	if err := os.MkdirAll(c.Dir, 0o777); err != nil {
+	if err := writeNewFiles(c.Dir, files); err != nil {
 		return err
-	}
-	for _, name := range names {
-		if err := os.WriteFile(in(name), []byte(files[name]), 0o666); err != nil {
-			return err
-		}
 	}
 	_, err := fmt.Fprintf(term.Out, `wrote %s, %s and %s
 next: %[4]s sim %[1]s    a built-in model
@@ -78,17 +87,69 @@ next: %[4]s sim %[1]s    a built-in model
 	return err
 }
 
-// writeThinLinksConfig writes the trainer's config with the method sections of the built-in thin-links.
-func writeThinLinksConfig(path, trainConfig string) error {
-	const methodsComment = "\n# The sections from here on"
-	builtIn, err := configs.Files.ReadFile("thin-links.yaml")
+// writeScript writes a script that joins a run, and its config.
+func (c *initCmd) writeScript(term console.Terminal) error {
+	methods, err := readMethodSections("fine-tune.yaml")
 	if err != nil {
 		return err
 	}
+	self, _ := os.Executable() //nolint:errcheck // on failure, the commands on PATH are used
+	files := map[string]string{"train.py": starterScriptSource, "train.yaml": withOwnPython(starterScriptYAML, self) + methods}
+	if c.Transformers {
+		files["train.py"] = starterTransformersSource
+	}
+	if err := writeNewFiles(c.Dir, files); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(term.Out, `wrote %s and %s
+next: %[4]s %[1]s    alone
+      %[3]s sim %[2]s    at four simulated sites
+      %[3]s up %[2]s     on a cluster of processes
+`, filepath.Join(c.Dir, "train.py"), filepath.Join(c.Dir, "train.yaml"), flower.WeirCommand(self), flower.PythonCommand(self))
+	return err
+}
+
+// withOwnPython returns a config whose command names the Python that belongs to the executable self.
+func withOwnPython(configYAML, self string) string {
+	return strings.Replace(configYAML, "[python,", "["+flower.PythonCommand(self)+",", 1)
+}
+
+// writeNewFiles writes texts by name into dir. It writes nothing if any of the files exists.
+func writeNewFiles(dir string, files map[string]string) error {
+	names := slices.Sorted(maps.Keys(files))
+	for _, name := range names {
+		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
+			return console.Usagef("%s is there already, and stays as it is: weir init FOLDER writes into another folder", filepath.Join(dir, name))
+		}
+	}
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(files[name]), 0o666); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readMethodSections returns the end of a built-in config, which suits every model.
+func readMethodSections(name string) (string, error) {
+	const methodsComment = "\n# The sections from here on"
+	builtIn, err := configs.Files.ReadFile(name)
 	_, methods, _ := strings.Cut(string(builtIn), methodsComment)
+	return methodsComment + methods, err
+}
+
+// writeThinLinksConfig writes the trainer's config with the method sections of the built-in thin-links.
+func writeThinLinksConfig(path, trainConfig string) error {
+	methods, err := readMethodSections("thin-links.yaml")
+	if err != nil {
+		return err
+	}
 	own := slices.DeleteFunc(slices.Collect(strings.Lines(trainConfig)), func(line string) bool {
 		return strings.HasPrefix(line, "#") // it is about the default policy
 	})
 	const linkComment = "# Links are unlimited. To simulate thin ones: --set 'clients.link={up: 2Mbit, down: 2Mbit, latency: 20ms}'\n"
-	return os.WriteFile(path, []byte(linkComment+strings.Join(own, "")+methodsComment+methods), 0o666)
+	return os.WriteFile(path, []byte(linkComment+strings.Join(own, "")+methods), 0o666)
 }

@@ -1,14 +1,17 @@
 package cli
 
 import (
+	"io"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"weir/cli/console"
 	"weir/cli/internal/flower"
 	"weir/config"
 )
@@ -31,6 +34,27 @@ func TestInitWritesWhatTheManualShows(t *testing.T) {
 	shipped, err := config.Load("../configs/quickstart.yaml", nil)
 	if diff := cmp.Diff(string(shipped.YAML()), string(own.YAML())); err != nil || diff != "" {
 		t.Errorf("configs/quickstart.yaml differs: %v\n%s", err, diff)
+	}
+}
+
+func TestInitGivesScriptsTheMethodsOfFineTune(t *testing.T) {
+	dir := t.TempDir()
+	if err := (&initCmd{Dir: dir, Script: true}).Run(console.Terminal{Out: io.Discard}); err != nil {
+		t.Fatal(err)
+	}
+	own, err := config.Load(filepath.Join(dir, "train.yaml"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	shipped, err := config.Load("../configs/fine-tune.yaml", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	listMethods := func(c config.Config) []any {
+		return []any{c.Compress, c.Aggregate, c.Staleness, c.Selection, c.Outer, c.Local.StepRule()}
+	}
+	if got, want := listMethods(own), listMethods(shipped); !reflect.DeepEqual(got, want) || own.Stop.Steps == 0 {
+		t.Errorf("got %+v with %d steps, want %+v with a budget", got, own.Stop.Steps, want)
 	}
 }
 
