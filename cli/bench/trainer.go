@@ -33,9 +33,10 @@ func (TrainerCmd) Help() string {
 comes back. Sizes that exceed the available memory are skipped.
 
 A torch trainer takes one step on 20 samples in each round. The bare loop takes the same steps in the same process,
-without weir. "Simulated" is a complete run, which also encodes and aggregates every update.
+without weir. "Simulated" is a complete run, which also encodes and aggregates every update. A write-back copies
+a script's trained model, in float32 or bfloat16, into weir's vector; it is timed by the CPU time of one thread.
 
-  of_memcpy    time relative to one copy of the vector; target: at most 4
+  of_memcpy    time relative to one copy of the vector; target: at most 4, and 3 for a write-back
   of_bare      rounds per second relative to the bare loop; target: .85 at 7,850 parameters, .90 at 159,010
   cpu_of_bare  the same by the trainer's CPU time, which is less sensitive to other load on the machine
   of_one       rounds per second relative to one process; target: 1.7 on two cores
@@ -177,6 +178,13 @@ func (c *TrainerCmd) measureTorch(ctx context.Context, term console.Terminal) ([
 			return nil, err
 		}
 		results = append(results, r...)
+	}
+	for _, dtype := range []string{"float32", "bfloat16"} {
+		r, err := c.measureWriteBack(ctx, slices.Min(append(c.N, maxWriteBackParameters)), dtype)
+		if err != nil {
+			return nil, err
+		}
+		results = append(results, r)
 	}
 	return results, nil
 }

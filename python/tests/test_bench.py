@@ -22,6 +22,8 @@ def test_rounds_of_torch_trainers():
     ).stdout
     results = {(r["n"], r["name"]): r for r in json.loads(out)}
     assert results[1000, "hand-over"]["of_memcpy"] > 0
+    for dtype in "float32", "bfloat16":
+        assert results[1000, f"torch write-back, {dtype}"]["of_memcpy"] > 0
     for size in 7850, 159018:
         assert results[size, "torch, one process"]["of_bare"] > 0
         assert results[size, "torch, one process, simulated"]["cpu_of_bare"] > 0
