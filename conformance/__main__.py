@@ -14,10 +14,10 @@ from concurrent.futures import ThreadPoolExecutor
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from conformance import endings, matrix
+from conformance import endings, matrix, scripts
 from conformance.endings import EndingCell
 from conformance.matrix import Cell
-from conformance.runner import Result, start_runner
+from conformance.runner import AnyCell, Result, start_runner
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -28,7 +28,8 @@ def parse_arguments() -> argparse.Namespace:
         nargs="*",
         metavar="CELL",
         help=f"a name, {'/'.join(Cell._fields).upper()}, "
-        f"ending/{'/'.join(EndingCell._fields).upper()}, or a pattern such as 'gan/*/join/*'",
+        f"ending/{'/'.join(EndingCell._fields).upper()}, script/KIND/COMMAND, "
+        "or a pattern such as 'gan/*/join/*'",
     )
     parser.add_argument("--all", action="store_true", help="run the full matrix")
     parser.add_argument("--pairs", action="store_true", help="run cells for all pairs of values")
@@ -40,19 +41,21 @@ def parse_arguments() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def select_cells(arguments: argparse.Namespace) -> list[Cell | EndingCell]:
+def select_cells(arguments: argparse.Namespace) -> list[AnyCell]:
     """Returns the cells to run. Whole names may be of any valid cells, also outside the matrix."""
-    named: dict[str, Cell | EndingCell] = {str(cell): cell for cell in endings.all_cells()}
+    named: dict[str, AnyCell] = {str(cell): cell for cell in endings.all_cells()}
+    named |= {str(cell): cell for cell in scripts.all_cells()}
     named |= {name: Cell.parse(name) for name in arguments.cells if matrix.is_valid(name)}
     if arguments.cells and all(name in named for name in arguments.cells):
         return list(dict.fromkeys(named[name] for name in arguments.cells))
     sample = matrix.pairwise_cells if arguments.pairs else matrix.short_cells
     ending_sample = endings.pairwise_cells if arguments.pairs else endings.short_cells
-    cells: list[Cell | EndingCell] = [
+    cells: list[AnyCell] = [
+        *(scripts.all_cells if arguments.all or arguments.pairs else scripts.short_cells)(),
         *(endings.all_cells if arguments.all else ending_sample)(),
         *(matrix.all_cells if arguments.all else sample)(arguments.seed),
     ]
-    selected: list[Cell | EndingCell] = []
+    selected: list[AnyCell] = []
     for name in arguments.cells:
         found = [cell for cell in cells if fnmatchcase(str(cell), name)]
         if not found:
@@ -81,7 +84,7 @@ def main() -> None:
     with start_runner(find_binary(), cells) as runner, ThreadPoolExecutor(arguments.jobs) as pool:
         root = Path(tempfile.mkdtemp(prefix="weir-conformance-"))
 
-        def run(cell: Cell | EndingCell) -> Result:
+        def run(cell: AnyCell) -> Result:
             folder = root / "-".join(cell)
             result = runner.run(cell, folder)
             if result.verdict != "wrong":

@@ -10,19 +10,25 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
+from conformance import scripts
 from conformance.endings import EndingCell
 from conformance.matrix import Cell
 from conformance.models import module_of
+from conformance.scripts import ScriptCell
 from conformance.service import Service
+
+AnyCell = Cell | EndingCell | ScriptCell
 
 CELL_TIMEOUT = 300
 """Seconds after which a run or its oracle hangs. A cell takes about one."""
 
 _ABSENCE_WARNING = re.compile(r".*(forgot client|absen|has ended before|trains again).*")
+_SCRIPT_WARNING = re.compile(r"weir: (output_dir|torch.save|evaluate|keep|finish|follow).*")
 _HERE = Path(__file__).resolve().parent
 
 
@@ -33,10 +39,12 @@ class Result(NamedTuple):
     detail: str
 
 
-def _libraries(cell: Cell | EndingCell) -> list[str]:
+def _libraries(cell: AnyCell) -> list[str]:
     """Returns the modules that are worth importing before the fork."""
     of_api = {"hf": ["transformers.trainer"], "lightning": ["lightning"]}.get(cell.api, [])
-    if isinstance(cell, EndingCell):
+    if isinstance(cell, ScriptCell) and cell.kind in ("sft", "dpo"):
+        of_api += ["conformance.models.with_trl", f"trl.trainer.{cell.kind}_trainer"]
+    if not isinstance(cell, Cell):
         return ["conformance.models.with_bert", "torch._dynamo", *of_api]
     module = module_of(cell.model)
     libraries = ["safetensors.numpy", module]
@@ -56,12 +64,14 @@ class Runner:
         self._binary, self._launcher, self._environment = binary, launcher, environment
         self._service, self._service_lock = service, threading.Lock()
 
-    def run(self, cell: Cell | EndingCell, folder: Path) -> Result:
+    def run(self, cell: AnyCell, folder: Path) -> Result:
         """Runs a cell in a new folder."""
         folder.mkdir(parents=True)
         try:
             if isinstance(cell, EndingCell):
                 return self._run_ending(cell, folder)
+            if isinstance(cell, ScriptCell):
+                return self._run_script(cell, folder)
             return self._run_model(cell, folder)
         except subprocess.TimeoutExpired:
             return Result("wrong", f"no result after {CELL_TIMEOUT} s")
@@ -85,15 +95,58 @@ class Runner:
             return Result("wrong", f"a normal end has caused a warning: {absence[0]}")
         return self._judge("conformance.ending_oracle", str(cell), folder)
 
+    def _run_script(self, cell: ScriptCell, folder: Path) -> Result:
+        if not cell.follows_budget:  # its rounds do not depend on when the faults come
+            (plain := folder / "plain").mkdir()
+            self._train("sim", cell.config(self._launcher, plain, has_faults=False), plain)
+        config = cell.config(self._launcher, folder, has_faults=True)
+        command = self._prepare_run(cell.command, config, folder)
+        resume = [self._binary, cell.command, "--resume=run", "-q"]
+        if cell.kind == "ema":
+            run, command = self._call(command, folder), resume
+            if run.returncode != 1 or f"ValueError: {scripts.ERROR_TEXT}" not in run.stderr:
+                return Result("wrong", f"weir has not shown the script's error: {run.stderr}")
+        said = self._train_until_interrupt(command, folder)
+        if not (folder / scripts.INTERRUPT_FILE).exists():
+            return Result("wrong", f"weir ended before the interrupt, with: {said}")
+        run = self._call(resume, folder)
+        if run.returncode != 0:
+            return Result("wrong", f"the resumed run ended with: {run.stderr.strip()}")
+        if warning := _SCRIPT_WARNING.search(said + run.stderr):
+            return Result("wrong", f"a correct script has caused a warning: {warning[0]}")
+        return self._judge("conformance.script_oracle", str(cell), folder)
+
+    def _train_until_interrupt(self, command: list[str], folder: Path) -> str:
+        """Kills weir when a script asks for that, and returns what weir has said."""
+        deadline = time.monotonic() + CELL_TIMEOUT
+        with (
+            (folder / "first.log").open("w") as log,
+            subprocess.Popen(
+                command, cwd=folder, env=self._environment, stdout=log, stderr=log
+            ) as process,
+        ):
+            needed = [scripts.INTERRUPT_FILE, *["run/checkpoint.bin"] * ("sim" in command)]
+            while process.poll() is None and time.monotonic() < deadline:
+                if all((folder / name).exists() for name in needed):
+                    break
+                time.sleep(0.02)
+            process.kill()
+        return (folder / "first.log").read_text()
+
+    def _prepare_run(self, command: str, config: dict[str, Any], folder: Path) -> list[str]:
+        """Writes the config, and returns the command line that runs it."""
+        (folder / "cell.yaml").write_text(json.dumps(config, indent=1))
+        flags = ["--coordinators=1", "--workers=2"] if command == "up" else []
+        return [self._binary, command, "cell.yaml", "--out=run", "-q", *flags]
+
     def _train(
         self, command: str, config: dict[str, Any], folder: Path
     ) -> subprocess.CompletedProcess[str]:
-        (folder / "cell.yaml").write_text(json.dumps(config, indent=1))
+        arguments = self._prepare_run(command, config, folder)
         if command == "service":
             with self._service_lock:
                 return self._service.train(folder)
-        flags = ["--coordinators=1", "--workers=2"] if command == "up" else []
-        return self._call([self._binary, command, "cell.yaml", "--out=run", "-q", *flags], folder)
+        return self._call(arguments, folder)
 
     def _judge(self, oracle: str, name: str, folder: Path) -> Result:
         verdict = self._call([*self._launcher, oracle, name, "run"], folder)
@@ -114,7 +167,7 @@ class Runner:
 
 
 @contextlib.contextmanager
-def start_runner(binary: str, cells: list[Cell | EndingCell]) -> Iterator[Runner]:
+def start_runner(binary: str, cells: list[AnyCell]) -> Iterator[Runner]:
     """Starts a fork server with the libraries that the cells need, and a service if any does."""
     with tempfile.TemporaryDirectory(prefix="weir-") as scratch, contextlib.ExitStack() as stack:
         paths = [
