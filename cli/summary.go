@@ -21,9 +21,11 @@ import (
 	"weir/config"
 	"weir/internal/words"
 	"weir/problem"
+	"weir/problem/program"
 	"weir/problem/waterfill"
 	"weir/record"
 	"weir/report"
+	"weir/report/chart"
 )
 
 // suggestFlowerNextCommand returns the overrides that are worth trying after a Flower app has run
@@ -76,27 +78,34 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 	if err := printSites(out, &s); err != nil {
 		return err
 	}
+	evaluated, isOutdated := l.FindOutdatedEvaluation()
+	if isOutdated {
+		fmt.Fprintf(out, "  the last evaluation is of version %d; the saved model is version %d\n", evaluated, s.Versions)
+	}
+	final, atEnd := "final", "at the end"
+	if isOutdated {
+		final, atEnd = "last", fmt.Sprint("at version ", evaluated)
+	}
 	for _, name := range s.Headlines() {
 		m := s.Metrics[name]
 		if math.IsNaN(m.Best) && len(s.Sites) > 0 {
-			fmt.Fprintf(out, "  %-19s final %s; no evaluation covers all sites, so none is the best\n", name, console.FormatNumber(m.Final))
+			fmt.Fprintf(out, "  %-19s %s %s; no evaluation covers all sites, so none is the best\n", name, final, console.FormatNumber(m.Final))
 			continue
 		}
 		if s.Proof() != "" {
-			fmt.Fprintf(out, "  %-19s %s at the end, best %s at version %d\n",
-				name, console.FormatNumber(m.Final), console.FormatNumber(m.Best), m.AtBestVersion)
+			fmt.Fprintf(out, "  %-19s %s %s, best %s at version %d\n",
+				name, console.FormatNumber(m.Final), atEnd, console.FormatNumber(m.Best), m.AtBestVersion)
 			continue
 		}
-		fmt.Fprintf(out, "  %-19s best %s at version %d, final %s, mean of the last %s %s\n",
-			name, console.FormatNumber(m.Best), m.AtBestVersion, console.FormatNumber(m.Final),
-			formatLast10Count(m), console.FormatNumber(m.Last10Mean))
+		fmt.Fprintf(out, "  %-19s best %s at version %d, %s %s%s\n",
+			name, console.FormatNumber(m.Best), m.AtBestVersion, final, console.FormatNumber(m.Final), formatRecentMean(m))
 	}
 	if line := formatClassMetrics(&s); line != "" {
-		fmt.Fprintf(out, "  %-19s %s\n", "final model", line)
+		fmt.Fprintf(out, "  %-19s %s\n", final+" model", line)
 	}
 	for _, name := range s.Measures {
 		if m := s.Metrics[name]; m.Neutral {
-			fmt.Fprintf(out, "  %-19s final %s\n", name, console.FormatNumber(m.Final))
+			fmt.Fprintf(out, "  %-19s %s %s\n", name, final, console.FormatNumber(m.Final))
 		}
 	}
 	for _, name := range s.Headlines() {
@@ -107,6 +116,10 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 				console.FormatNumber(c.Best), console.FormatNumber(c.Deviation))
 			break
 		}
+	}
+	if j.Config.Stop.Steps > 0 && s.VirtualSeconds > 0 && s.Steps > 0 {
+		fmt.Fprintf(out, "  %-19s %d of %d; %s samples a second\n", "steps", s.Steps, j.Config.Stop.Steps,
+			chart.Number(float64(s.Samples)/s.VirtualSeconds))
 	}
 	for _, change := range l.Code.DescribeChanges() {
 		fmt.Fprintf(out, "  %-19s %s\n", "code", display.ReplaceUnprintable(change))
@@ -216,12 +229,16 @@ func formatCompression(s *record.Summary) (text string) {
 	return text
 }
 
-// formatLast10Count returns how many evaluations a metric's Last10Mean averages.
-func formatLast10Count(m record.Metric) string {
-	if m.Evaluations >= 10 {
-		return "ten"
+// formatRecentMean describes a metric's Last10Mean, unless that has only one evaluation.
+func formatRecentMean(m record.Metric) string {
+	if m.Evaluations < 2 {
+		return ""
 	}
-	return strconv.Itoa(m.Evaluations)
+	count := strconv.Itoa(m.Evaluations)
+	if m.Evaluations >= 10 {
+		count = "ten"
+	}
+	return fmt.Sprintf(", mean of the last %s %s", count, console.FormatNumber(m.Last10Mean))
 }
 
 // suggestNextCommand suggests a comparison with the earlier run that solved the same problem in
@@ -240,6 +257,9 @@ func suggestNextCommand(j *runfolder.Run) string {
 	}
 	if closest != "" {
 		return "weir report " + display.ShellQuote(closest) + " " + display.ShellQuote(j.Dir)
+	}
+	if p, isProgram := j.Config.Problem.Config.(program.Config); isProgram && p.Isolate { // its user wants a model, and no comparison
+		return fmt.Sprintf("load the model in Python with weir.read(%q).state_dict()", j.Dir)
 	}
 	own, other := aggregate.Policies.NameOf(j.Config.Aggregate.Policy), "adaptive"
 	switch {

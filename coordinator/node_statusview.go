@@ -54,6 +54,11 @@ func (n *node[T]) publishStatusLocked() {
 		Steps:   l.SpentSteps(),
 		BytesUp: j.BytesUp, BytesDown: j.BytesDown, TrainLoss: math.NaN(), Staleness: math.NaN(),
 	}
+	spending := n.state.Spending()
+	s.run.StepBudget, s.run.Samples, s.run.LearningRate = spending.Budget, spending.Samples, spending.LearningRate
+	if j.Evaluated > 0 {
+		s.run.EvaluatedVersion = new(j.Evaluated - 1)
+	}
 	if row := j.Newest(); row != nil && row.Version > 0 {
 		s.run.TrainLoss, s.run.Staleness = row.TrainLoss, row.StalenessMean
 	}

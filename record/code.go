@@ -103,8 +103,22 @@ func (c Code) Continue(next Revision) Code {
 func (c Code) DescribeChanges() (all []string) {
 	for i := 1; i < len(c.Revisions); i++ {
 		r := c.Revisions[i]
-		what := cmp.Or(words.ShortList(r.Sources.ListChanged(c.Revisions[i-1].Sources)), "a variable of the functions")
-		all = append(all, fmt.Sprintf("%s changed after version %d", what, r.AfterVersion))
+		before := c.Revisions[i-1].Sources
+		var changed, added []string
+		for _, name := range r.Sources.ListChanged(before) {
+			if _, wasThere := before[name]; wasThere {
+				changed = append(changed, name)
+			} else {
+				added = append(added, name)
+			}
+		}
+		what := cmp.Or(words.ShortList(changed), "a variable of the functions") + " changed"
+		if len(changed) == 0 && len(added) > 0 {
+			what = words.ShortList(added) + " joined the code"
+		} else if len(added) > 0 {
+			what = words.ShortList(added) + " joined the code, and " + what
+		}
+		all = append(all, fmt.Sprintf("%s after version %d", what, r.AfterVersion))
 	}
 	return all
 }

@@ -84,7 +84,9 @@ type Journal struct {
 	StepRule fleet.StepRule
 	Speeds   Speeds
 
-	Watch       Watch
+	Watch        Watch
+	learningRate *float64 // see Spending; it is only shown, and so not stored
+
 	WindowCheck WindowCheck
 	LagMeter    LagMeter
 
@@ -172,6 +174,9 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 	}
 	if j.HidesSizes {
 		bytes = 0
+	}
+	if rate, isReported := report.Metrics.Get(record.LearningRateMetric); isReported {
+		j.learningRate = new(rate)
 	}
 	j.Sent++
 	j.BytesUp += uint64(bytes)

@@ -237,11 +237,15 @@ func describeBias(bias, chance float64) string {
 func (l loadedRun) keyStatistics() []labelledValue {
 	s := l.Summary
 	var f []labelledValue
+	atEnd := " at the end"
+	if version, isOutdated := l.FindOutdatedEvaluation(); isOutdated {
+		atEnd = " at version " + chart.Count(version)
+	}
 	if metric := l.mainMetric(); s.Proof() != "" {
 		for _, name := range s.Headlines() {
 			m := s.Metrics[name]
 			f = append(f, labelledValue{
-				capitalise(metricLabel(name)) + " at the end", chart.Number(m.Final),
+				capitalise(metricLabel(name)) + atEnd, chart.Number(m.Final),
 				fmt.Sprintf("best %s at version %s", chart.Number(m.Best), chart.Count(m.AtBestVersion)),
 			})
 		}
@@ -254,7 +258,7 @@ func (l loadedRun) keyStatistics() []labelledValue {
 		f = append(
 			f,
 			best,
-			labelledValue{"Mean of the last " + l.describeLastEvaluations(m), chart.Number(m.Last10Mean), chart.Number(m.Final) + " at the end"},
+			labelledValue{"Mean of the last " + l.describeLastEvaluations(m), chart.Number(m.Last10Mean), chart.Number(m.Final) + atEnd},
 		)
 		if c, each := s.ByClient[metric]; each {
 			f = append(f, labelledValue{
@@ -273,9 +277,17 @@ func (l loadedRun) keyStatistics() []labelledValue {
 	if s.Kind == "sim" {
 		took = labelledValue{"Virtual time", chart.Time(s.VirtualSeconds), chart.Time(s.WallSeconds) + " to simulate"}
 	}
+	work := labelledValue{"Updates committed", chart.Count(s.Updates.Committed), "of " + chart.Count(s.Updates.Sent) + " sent"}
+	if stop, err := config.StopOf(l.Config); err == nil && s.Steps > 0 && s.VirtualSeconds > 0 {
+		work = labelledValue{"Steps", chart.Count(s.Steps), fmt.Sprintf("of %s; %s samples a second",
+			chart.Count(uint64(stop.Steps)), chart.Number(float64(s.Samples)/s.VirtualSeconds))}
+		if rate, isKnown := l.FindLearningRate(); isKnown {
+			work.Note += "; learning rate " + chart.Number(rate)
+		}
+	}
 	f = append(f, took,
 		labelledValue{"Versions", chart.Count(s.Versions), l.describeStopReason()},
-		labelledValue{"Updates committed", chart.Count(s.Updates.Committed), "of " + chart.Count(s.Updates.Sent) + " sent"},
+		work,
 		l.summariseTraffic(),
 		labelledValue{"Staleness", chart.Number(s.Staleness.Mean), fmt.Sprintf("versions on average; 95th percentile %d", s.Staleness.P95)})
 	if len(s.Bias.Classes) > 0 && HasBias(l.Loaded) {

@@ -58,7 +58,10 @@ func (r *run[T]) recordVersion(c *ledger.Commit) (next ledger.Command, err error
 	}
 	if err == nil && r.opt.Progress != nil {
 		row.Metrics = r.replica.Journal.Latest
-		r.opt.Progress(Progress{Row: row, Done: r.replica.Done(r.timeline.now)})
+		r.opt.Progress(Progress{
+			Row: row, Done: r.replica.Done(r.timeline.now),
+			EvaluatedVersion: max(1, r.replica.Journal.Evaluated) - 1, Spending: r.replica.Spending(),
+		})
 	}
 	return next, err
 }

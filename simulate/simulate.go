@@ -60,6 +60,9 @@ type Options struct {
 type Progress struct {
 	Row  record.VersionRow // the newest version; metrics are those of the newest evaluation
 	Done float64           // completed fraction of the run, by the nearest stop condition; 0 if there is none
+
+	EvaluatedVersion uint64 // the version of Row's metrics
+	Spending         replica.Spending
 }
 
 // Result is the result of a run.

@@ -106,19 +106,41 @@ func (s *Status) explainNoLeader() string {
 // the list appear only in runs with few evaluation metrics.
 const headlineMetricCount = 8
 
+// describeSpending returns the progress of a run with stop.steps.
+func (s *Status) describeSpending() []report.KeyStatistic {
+	if s.StepBudget == 0 {
+		return nil
+	}
+	facts := []report.KeyStatistic{{Name: "Steps", Value: chart.Count(s.Steps), Note: "of " + chart.Count(s.StepBudget)}}
+	if s.Samples > 0 && s.Time > 0 {
+		facts = append(facts, report.KeyStatistic{
+			Name: "Samples per second", Value: chart.Number(float64(s.Samples) / s.Time), Note: "of all clients, since the start",
+		})
+	}
+	if s.LearningRate != nil {
+		facts = append(facts, report.KeyStatistic{Name: "Learning rate", Value: chart.Number(*s.LearningRate), Note: "of the newest update"})
+	}
+	return facts
+}
+
 func (s *Status) headlineMetrics(summary *record.Summary) []report.KeyStatistic {
 	leader := s.Leader
 	if leader == "" {
 		leader = "none"
 	}
+	share := ""
+	if s.Done > 0 {
+		share = chart.Percent(s.Done) + " of the run"
+	}
 	facts := []report.KeyStatistic{
 		{Name: "Version", Value: chart.Count(s.Version), Note: fmt.Sprintf("%d in the open window", s.Window)},
-		{Name: map[bool]string{false: "Time", true: "Emulated time"}[s.IsEmulated], Value: chart.Time(s.Time), Note: chart.Percent(s.Done) + " of the run"},
+		{Name: map[bool]string{false: "Time", true: "Emulated time"}[s.IsEmulated], Value: chart.Time(s.Time), Note: share},
 		{Name: "Leader", Value: leader, Note: fmt.Sprintf("of %d nodes", len(s.Nodes))},
 		{Name: "Active clients", Value: chart.Count(uint64(s.States[Working])), Note: s.describeInactiveClients()},
 	}
-	for _, metric := range summary.Headlines() {
-		if m := summary.Metrics[metric]; len(facts) < 6 {
+	facts = append(facts, s.describeSpending()...)
+	for i, metric := range summary.Headlines() {
+		if m := summary.Metrics[metric]; len(facts) < 6 || i == 0 {
 			name := strings.ReplaceAll(metric, "_", " ")
 			note := "best " + chart.Number(m.Best) + ", version " + chart.Count(m.AtBestVersion)
 			if math.IsNaN(m.Best) {

@@ -28,6 +28,13 @@ type Status struct {
 	Model     float64                `json:"initial_model,omitzero"` // fraction of the initial model received; 0 once it is complete
 	Window    int                    `json:"window"`                 // updates in the open window
 
+	// With stop.steps: that limit, the samples of the committed updates, and the newest rate that a program has reported.
+	StepBudget   uint64   `json:"step_budget,omitzero"`
+	Samples      uint64   `json:"samples,omitzero"`
+	LearningRate *float64 `json:"learning_rate,omitempty"`
+	// EvaluatedVersion is the version of Metrics; nil if there are none.
+	EvaluatedVersion *uint64 `json:"evaluated_version,omitempty"`
+
 	Updates     record.UpdateCounts `json:"updates"`
 	Steps       uint64              `json:"steps,omitzero"` // the spent part of stop.steps
 	BytesUp     uint64              `json:"bytes_up"`

@@ -1,6 +1,7 @@
 package display
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -18,6 +19,8 @@ import (
 	"weir/kind"
 	"weir/measure"
 	"weir/problem"
+	"weir/replica"
+	"weir/report/chart"
 	"weir/simulate"
 )
 
@@ -30,6 +33,7 @@ type Progress struct {
 	out                 io.Writer // nil disables the progress display
 	errOut              io.Writer // receives the messages that are shown even with --quiet
 	runName             string
+	isUnlimited         bool      // no stop condition says how much of the run is done
 	startTime           time.Time // time of the first update
 	fractionDoneAtStart float64   // fraction of the run that was done at startTime
 	lastPrintTime       time.Time
@@ -41,6 +45,7 @@ const redrawInterval = 100 * time.Millisecond
 // NewProgress returns the progress display of a run. With quiet it shows only notices.
 func NewProgress(out io.Writer, cfg config.Config, quiet bool) *Progress {
 	p := &Progress{out: out, errOut: out, lastPrintTime: time.Now(), runName: cfg.Name}
+	p.isUnlimited = cfg.Stop.Versions == 0 && cfg.Stop.Rounds == 0 && cfg.Stop.Steps == 0 && cfg.Stop.Time == 0
 	if quiet {
 		p.out = nil
 	}
@@ -83,20 +88,23 @@ func (p *Progress) Update(done float64, text func() string) {
 	if p.out == nil || since < min(redrawInterval, ProgressLineInterval) {
 		return
 	}
-	width := TerminalWidth(p.out)
+	width, share := TerminalWidth(p.out), fmt.Sprintf("%.0f%%  ", 100*done)
+	if p.isUnlimited && done == 0 {
+		share = ""
+	}
 	switch {
 	case width > 0 && since >= redrawInterval:
 		p.lastPrintTime = time.Now()
 		left := ""
 		if spent := p.lastPrintTime.Sub(p.startTime); spent > time.Second && done > p.fractionDoneAtStart {
 			rest := time.Duration((1 - done) / (done - p.fractionDoneAtStart) * float64(spent))
-			left = fmt.Sprintf("  %v left", rest.Round(time.Second))
+			left = fmt.Sprintf("%v left  ", rest.Round(time.Second))
 		}
-		redrawLine(p.out, width, fmt.Sprintf("%.0f%%%s  %s", 100*done, left, text()))
+		redrawLine(p.out, width, share+left+text())
 	case width == 0 && since >= max(ProgressLineInterval, min(p.lastPrintTime.Sub(p.startTime)/20, time.Minute)):
 		// The interval grows with the age of the run, so that the logs of long runs stay short.
 		p.lastPrintTime = time.Now()
-		fmt.Fprintf(p.out, "%s: %.0f%%  %s\n", p.runName, 100*done, text())
+		fmt.Fprintf(p.out, "%s: %s%s\n", p.runName, share, text())
 	}
 }
 
@@ -182,12 +190,42 @@ func TerminalWidth(w io.Writer) int {
 // formatSimProgress describes the newest version of a simulation.
 func formatSimProgress(at simulate.Progress) string {
 	r := at.Row
-	loss, measured := r.Metrics.Get("loss")
-	if !measured {
-		loss = r.TrainLoss
-	}
-	return fmt.Sprintf("version %d  %s virtual", r.Version, console.FormatSeconds(r.Time)) + formatModelMetrics(loss, r.Metrics.Get) +
+	return fmt.Sprintf("version %d  %s virtual", r.Version, console.FormatSeconds(r.Time)) + formatSteps(at.Spending) +
+		formatQuality(r.Metrics.Get, at.EvaluatedVersion, r.Version, r.TrainLoss) + formatPace(at.Spending, r.Time) +
 		"  staleness " + console.FormatNumber(r.StalenessMean) + formatTraffic(r.BytesUp, r.BytesDown)
+}
+
+// formatSteps describes the spent part of stop.steps, or returns "".
+func formatSteps(s replica.Spending) string {
+	if s.Budget == 0 {
+		return ""
+	}
+	return fmt.Sprintf("  step %d/%d", s.Steps, s.Budget)
+}
+
+// formatPace describes the learning rate and the samples per second, as far as they are known.
+func formatPace(s replica.Spending, seconds float64) (text string) {
+	if s.LearningRate != nil {
+		text = fmt.Sprintf("  lr %.3g", *s.LearningRate)
+	}
+	if s.Samples > 0 && seconds > 0 {
+		text += "  " + chart.Number(float64(s.Samples)/seconds) + " samples/s"
+	}
+	return text
+}
+
+// formatQuality describes the newest evaluation, with its version if the run has a later one. Without an
+// evaluated loss it adds the training loss.
+func formatQuality(metric func(name string) (float64, bool), evaluated, newest uint64, trainLoss float64) string {
+	text := formatModelMetrics(metric)
+	if text != "" && evaluated < newest {
+		text += fmt.Sprintf(" (version %d)", evaluated)
+	}
+	_, hasLoss := metric("loss")
+	if _, hasResidual := metric("residual"); !hasLoss && !hasResidual && !math.IsNaN(trainLoss) {
+		text += "  training loss " + console.FormatNumber(trainLoss)
+	}
+	return text
 }
 
 // formatTraffic describes the bytes transferred so far. It returns "" if no uploads are recorded, because
@@ -201,7 +239,7 @@ func formatTraffic(up, down uint64) string {
 
 // formatModelMetrics describes a model by its loss, unless that is NaN, and its accuracy, naming
 // the split unless it is the test data. A residual, and a game's sum rate, take their place.
-func formatModelMetrics(loss float64, metric func(name string) (float64, bool)) (text string) {
+func formatModelMetrics(metric func(name string) (float64, bool)) (text string) {
 	if residual, isMeasured := metric("residual"); isMeasured {
 		text = "  residual " + console.FormatNumber(residual)
 		if rate, isMeasured := metric("sum_rate"); isMeasured {
@@ -209,7 +247,7 @@ func formatModelMetrics(loss float64, metric func(name string) (float64, bool)) 
 		}
 		return text
 	}
-	if !math.IsNaN(loss) {
+	if loss, measured := metric("loss"); measured && !math.IsNaN(loss) {
 		text += "  loss " + console.FormatNumber(loss)
 	}
 	for _, name := range problem.Accuracies() {
@@ -231,7 +269,7 @@ func FormatClusterProgress(s web.Status) string {
 	case s.Leader == "":
 		return "electing a leader"
 	case s.Waiting > 0 && len(s.Awaits) > 0:
-		return fmt.Sprintf("waiting for %d clients: %s", s.Waiting, words.ShortList(s.Awaits))
+		return fmt.Sprintf("waiting for %s: %s", words.Count(s.Waiting, "client"), words.ShortList(s.Awaits))
 	case s.Waiting > 0:
 		var absent []uint32
 		for _, c := range s.Clients {
@@ -240,9 +278,9 @@ func FormatClusterProgress(s web.Status) string {
 			}
 		}
 		if len(absent) != s.Waiting { // the status lists only some of the clients
-			return fmt.Sprintf("waiting for %d clients", s.Waiting)
+			return "waiting for " + words.Count(s.Waiting, "client")
 		}
-		return fmt.Sprintf("waiting for %d clients: %s", s.Waiting, config.NewClientIDs(absent))
+		return fmt.Sprintf("waiting for %s: %s", words.Count(s.Waiting, "client"), config.NewClientIDs(absent))
 	case s.Model > 0:
 		return fmt.Sprintf("receiving the initial model: %.0f%%", 100*s.Model)
 	case s.Stall != "":
@@ -252,10 +290,8 @@ func FormatClusterProgress(s web.Status) string {
 		v, measured := s.Metrics[name]
 		return v, measured
 	}
-	loss, measured := metric("loss")
-	if !measured {
-		loss = s.TrainLoss
-	}
+	evaluated := *cmp.Or(s.EvaluatedVersion, &s.Version) // nodes of earlier releases do not say
+	spending := replica.Spending{Steps: s.Steps, Budget: s.StepBudget, Samples: s.Samples, LearningRate: s.LearningRate}
 	stale := ""
 	if !math.IsNaN(s.Staleness) {
 		stale = "  staleness " + console.FormatNumber(s.Staleness)
@@ -267,7 +303,8 @@ func FormatClusterProgress(s web.Status) string {
 		}
 	}
 	return formatAwaitedParticipants(s.Awaits) + fmt.Sprintf("version %d  %s", s.Version, console.FormatSeconds(s.Time)) +
-		formatModelMetrics(loss, metric) + stale + fmt.Sprintf("  %s leads, %d of %d nodes", s.Leader, up, len(s.Nodes)) +
+		formatSteps(spending) + formatQuality(metric, evaluated, s.Version, s.TrainLoss) + formatPace(spending, s.Time) +
+		stale + fmt.Sprintf("  %s leads, %d of %d nodes", s.Leader, up, len(s.Nodes)) +
 		formatTraffic(s.BytesUp, s.BytesDown) // last, since a narrow screen cuts the line
 }
 

@@ -8,6 +8,10 @@ import (
 
 	"weir/config"
 	"weir/coordinator/web"
+	"weir/problem"
+	"weir/record"
+	"weir/replica"
+	"weir/simulate"
 )
 
 // Figures that do not fit are left out whole: half a number would be another one.
@@ -33,7 +37,7 @@ func TestProgressWithoutALeader(t *testing.T) {
 }
 
 func TestProgressShowsOnlyMeasuredMetrics(t *testing.T) {
-	got := formatModelMetrics(1, func(name string) (float64, bool) { return 0.5, name == "residual" })
+	got := formatModelMetrics(func(name string) (float64, bool) { return 0.5, name == "residual" })
 	if got != "  residual 0.5" {
 		t.Errorf("a trainer with only a residual: %q", got)
 	}
@@ -50,4 +54,30 @@ func TestOnlyALongRunLogsItsProgress(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestProgressSaysWhatItsFiguresBelongTo(t *testing.T) {
+	row := record.VersionRow{Version: 7, Time: 2, TrainLoss: 0.5}
+	evaluated := row
+	evaluated.Metrics = problem.Metrics{{Name: "loss", Value: 0.25}}
+	spending := replica.Spending{Steps: 30, Budget: 100, Samples: 120, LearningRate: new(0.001)}
+	for want, at := range map[string]simulate.Progress{
+		"virtual  training loss 0.5  staleness":                   {Row: row},
+		"virtual  loss 0.25  staleness":                           {Row: evaluated, EvaluatedVersion: 7},
+		"virtual  loss 0.25 (version 5)  staleness":               {Row: evaluated, EvaluatedVersion: 5},
+		"virtual  step 30/100  loss 0.25  lr 0.001  60 samples/s": {Row: evaluated, EvaluatedVersion: 7, Spending: spending},
+	} {
+		if got := formatSimProgress(at); !strings.Contains(got, want) {
+			t.Errorf("%q lacks %q", got, want)
+		}
+	}
+}
+
+func TestProgressWithoutALimitShowsNoShare(t *testing.T) {
+	var out strings.Builder
+	p := NewProgress(&out, config.Config{Name: "run"}, false)
+	p.lastPrintTime = time.Time{}
+	if p.Update(0, func() string { return "text" }); out.String() != "run: text\n" {
+		t.Errorf("got %q", out.String())
+	}
 }

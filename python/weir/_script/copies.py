@@ -87,7 +87,7 @@ class EvaluationWatch:
         )
 
 
-class _ReadWatch(TorchFunctionMode):  # type: ignore[misc]
+class _ReadWatch(TorchFunctionMode):
     """Notes whether any operation gets the memory of some tensors."""
 
     def __init__(self, tensors: list[torch.Tensor]) -> None:

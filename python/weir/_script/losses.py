@@ -10,6 +10,7 @@ from weir._protocol import semantics
 from weir.trainer import Report
 
 _MAX_PENDING = 1024  # losses buffered on their device before a synchronising read
+_MAX_METRICS = 32  # of a round: trainer/PROTOCOL.md
 
 
 class Losses:
@@ -89,6 +90,11 @@ class RoundReport:
         old = self.report
         rms, ess = old.rms if rms is None else rms, old.ess if ess is None else ess
         self.report = Report(None, 0, 0, rms, ess, {**old.metrics, **metrics})
+
+    def add_rate(self, rate: float) -> None:
+        """Reports the learning rate as the metric `lr`, unless the script's own take its place."""
+        if "lr" not in self.report.metrics and len(self.report.metrics) < _MAX_METRICS:
+            self.add_values(None, None, {"lr": rate})
 
     def detach_loss(self, loss: Any) -> Any:
         """Returns a loss without its graph, in a type in which a callback may add it up."""

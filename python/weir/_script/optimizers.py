@@ -51,6 +51,8 @@ class Optimizers:
         """Number of optimiser steps in this round."""
         self.total_steps = 0
         """Number of the attached optimisers' steps in this process."""
+        self.last_rate: Any = None
+        """The learning rate of the first parameter group in the last step."""
         self._module = module
         self._schedule = schedule
         self._stepped, self._prepare = stepped, prepare
@@ -131,6 +133,8 @@ class Optimizers:
             optimizer is self._attached or self._trains_model(optimizer)
         ):
             self._schedule.apply(optimizer)
+        if optimizer is self._attached:
+            self.last_rate = optimizer.param_groups[0].get("lr")
 
     def _after_step(self, *_: Any) -> None:
         self.steps, self._is_in_step = self.steps + 1, False

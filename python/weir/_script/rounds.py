@@ -212,6 +212,8 @@ class Rounds:
             more["seconds"] = self._overlap.measure_round()
         if not self._is_cancelled_here():
             self._unread.end_round()
+        if self.progress.budget and self._optimizers.last_rate is not None:
+            self._report.add_rate(float(self._optimizers.last_rate))
         steps = self._optimizers.steps
         report = self._report.report._replace(loss=loss, samples=samples, steps=steps)
         self._connection.send_report(self._requests.slot, report, state, **more)
