@@ -81,4 +81,4 @@ def all_cells() -> list[ScriptCell]:
 
 def short_cells() -> list[ScriptCell]:
     """Returns every script once, and one of them on a cluster."""
-    return [ScriptCell(kind, "up" if kind == "budget-hf" else "sim") for kind in KINDS]
+    return [ScriptCell(kind, "up" if kind == "dpo" else "sim") for kind in KINDS]
