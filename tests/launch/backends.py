@@ -1,6 +1,8 @@
 """The steps of a sequence that differ between back ends."""
 
 import os
+import re
+import shutil
 import time
 from collections.abc import Iterable
 from pathlib import Path
@@ -8,9 +10,25 @@ from pathlib import Path
 from labs import IMAGE, OUT_OF_SERVICE, retry
 from sequence import TOKEN, Sequence
 
+LOGIN_SCRIPTS = [".bashrc", ".zshenv", ".tcshrc", ".config/fish/config.fish"]
+
 
 class SSH(Sequence):
     machines: list[int]  # those with a worker
+
+    def vary_site(self) -> None:
+        shells = [path for n in ("sh", "bash", "zsh", "tcsh", "fish") if (path := shutil.which(n))]
+        shell = self.site.choice(shells) if self.site else "/bin/bash"
+        script = (
+            self.site.choice(["", "echo Welcome", "sleep 0.2; printf bye"]) if self.site else ""
+        )
+        accounts = self.lab.lab / "passwd"
+        accounts.write_text(re.sub(r"(?m)^(root:.*:).*", rf"\g<1>{shell}", accounts.read_text()))
+        for home in self.lab.lab.glob("home/n?"):
+            for name in LOGIN_SCRIPTS:
+                (home / name).parent.mkdir(parents=True, exist_ok=True)
+                (home / name).write_text(script + "\n")
+        self.history.append(f"({shell}: {script})")
 
     def submit(self, arguments: str) -> None:
         self.workers = max(3, self.workers)  # three nodes survive a cut
@@ -57,7 +75,10 @@ class SSH(Sequence):
             self.weir(f"scale --remove gpu{n}", fails=True, says="--force")
             self.toggle_machine(n, "--force")
             self.lost_states.append((began, time.time()))
+            self.check_running()  # no advice names the machine any longer
         self.lab.control("boot", n)
+        if n not in self.machines:
+            self.toggle_machine(n)
         self.weir("start")
 
     def stop_without_a_machine(self) -> None:
@@ -72,6 +93,8 @@ class SSH(Sequence):
     def check_cluster(self) -> None:
         processes = self.lab.run("ps -eo args").splitlines()
         assert sum(p.startswith("./weir worker") for p in processes) == self.workers, processes
+        nodes = sum(p.startswith("./weir coordinator") for p in processes)
+        assert nodes == 3 or nodes == self.workers == 2, processes
 
     def check_nothing_left(self) -> None:
         assert not list(self.lab.lab.glob(f"home/*/weir-launches/{self.name}-*"))
@@ -79,10 +102,28 @@ class SSH(Sequence):
 
 
 class Slurm(Sequence):
+    exported = "ALL"
+
+    def vary_site(self) -> None:
+        if not self.site:
+            return
+        self.exported = self.site.choice(["ALL", "PATH,HUB_TOKEN"])
+        self.history.append(f"(--export={self.exported})")
+        if self.site.random() < 0.5:
+            self.shell.variables |= {"SLURM_JOB_ID": "99999", "SLURM_MEM_PER_NODE": "500"}
+            self.history.append("(inside a job)")
+        if self.site.random() < 0.5:
+            wrapper = self.lab.folder / f"{self.name}-bin/sbatch"
+            wrapper.parent.mkdir()
+            wrapper.write_text('#!/bin/sh\necho Welcome to cluster 3\nexec /usr/bin/sbatch "$@"\n')
+            wrapper.chmod(0o755)
+            self.shell.variables["PATH"] = f"{wrapper.parent}:{self.shell.variables['PATH']}"
+            self.history.append("(sbatch greets)")
+
     def submit(self, arguments: str) -> None:
         options = ["--partition=other", "--time=50", "--job-name=mine", "--ntasks-per-node=1"]
         command = f"weir launch slurm {arguments} --workers {self.workers} --secret HUB_TOKEN"
-        command += f" --nodes {self.random.choice([1, 3])}"
+        command += f" --nodes {self.random.choice([1, 3])} --sbatch=--export={self.exported}"
         if self.random.random() < 0.5:
             self.shell.run(f"{command}; sbatch {' '.join(options)} {self.launch}/job.sbatch")
         else:

@@ -56,6 +56,10 @@ class Sequence(ABC):
         self.waiter: subprocess.Popen[str] | None = None
         self.history: list[str] = []
         self.corrected_at = math.inf
+        self.site = random.Random(f"site {seed}") if seed else None  # seed 0 has the plain lab
+
+    def vary_site(self) -> None:  # noqa: B027
+        """Gives the lab some habits of other people's sites, and names them in the history."""
 
     @abstractmethod
     def submit(self, arguments: str) -> None:
@@ -104,6 +108,7 @@ class Sequence(ABC):
             f"clients: {{count: {CLIENTS}, concurrency: {CLIENTS}}}\nstop: {{versions: 100000}}\n"
             f"aggregate: {self.random.choice(['{kind: fedavg}', '{kind: fedbuff, size: 3}'])}\n"
         )
+        self.vary_site()
         self.submit(f"train.yaml --name {self.name} --env {shlex.quote('NOTE=' + NOTE)}")
 
     def edit(self) -> None:
@@ -187,6 +192,7 @@ class Sequence(ABC):
         assert set(read_rounds(results.glob("files/*/rounds-*"))) == self.seen, "files are lost"
         assert json.loads((results / "summary.json").read_text())["versions"] >= self.version
         assert (results / "model.safetensors").stat().st_size > 0
+        assert len(list(results.glob("clients/*.state"))) == CLIENTS, "states are lost"
         revisions = json.loads((results / "code.json").read_text())["revisions"]
         assert len(revisions) == 1 + self.history.count("fail_and_update"), revisions
         assert not self.folder.exists()
