@@ -51,7 +51,8 @@ func newScriptedSSH(t *testing.T, l *launch.Launch) scriptedCluster {
 	c := &scriptedSSH{root: t.TempDir(), launchDir: "weir-launches/" + l.Name + "-" + l.ID}
 	text := fmt.Sprintf(sleepingWeir, words.ShellQuote(build.Version()), words.ShellQuote(weir))
 	// A file that this process writes could still be open in a child when it is executed.
-	if err := launch.RunProgram(t.Context(), nil, strings.NewReader(text), nil, "sh", "-c", `cat >"$0"; chmod +x "$0"`, c.root+"/weir"); err != nil {
+	err = launch.RunProgram(t.Context(), nil, strings.NewReader(text), nil, "sh", "-c", `cat >"$0"; chmod +x "$0"`, c.root+"/weir")
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.endRun)
@@ -64,7 +65,8 @@ func (c *scriptedSSH) run(ctx context.Context, _ []string, in io.Reader, out io.
 		return errors.New("ssh: no route to host")
 	}
 	env := append(os.Environ(), "PATH="+c.root+":"+os.Getenv("PATH"))
-	return launch.RunProgram(ctx, env, in, out, "sh", "-c", `mkdir -p "$0" && cd "$0" && echo Welcome; `+line, filepath.Join(c.root, machine))
+	return launch.RunProgram(ctx, env, in, out, "sh", "-c", `mkdir -p "$0" && cd "$0" && echo Welcome; `+line,
+		filepath.Join(c.root, machine))
 }
 
 // listRunning returns the processes that have no exit status, by their numbers.
@@ -129,7 +131,8 @@ func (c *scriptedSlurm) run(_ context.Context, _ []string, _ io.Reader, out io.W
 	case name == "squeue":
 		for id, job := range c.jobs {
 			if args[0] == "--clusters=second" {
-				fmt.Fprintf(out, "%s PENDING %s\tjob\t%s\n", id, map[bool]string{true: "JobHeldUser", false: "Priority"}[job.isHeld], c.JoinPath("job.sbatch"))
+				reason := map[bool]string{true: "JobHeldUser", false: "Priority"}[job.isHeld]
+				fmt.Fprintf(out, "%s PENDING %s\tjob\t%s\n", id, reason, c.JoinPath("job.sbatch"))
 			}
 		}
 	case !isKnown || args[0] != "--clusters=second":
@@ -217,7 +220,9 @@ func (c *scriptedKubernetes) listObjects() (all []scriptedObject) {
 		case "Job":
 			pod.Metadata.Labels["job-name"] = name
 			if c.isLost && strings.HasSuffix(name, "-1") {
-				pod.Status["conditions"] = []map[string]string{{"type": "Ready", "status": "False"}, {"type": "ContainersReady", "status": "True"}}
+				pod.Status["conditions"] = []map[string]string{
+					{"type": "Ready", "status": "False"}, {"type": "ContainersReady", "status": "True"},
+				}
 			} else if c.hasEnded {
 				state = map[string]any{"terminated": struct{}{}}
 				o.Status = map[string]any{"conditions": []map[string]string{{"type": "Complete", "status": "True"}}}

@@ -108,7 +108,8 @@ func fetchBeforeUpdate(ctx context.Context, term console.Terminal, l *launch.Lau
 	case s.StoppedBy == "diverged":
 		return "", console.Usagef("%s has ended (%s): %s", l.Name, s.StoppedBy, adviseAfterDivergence(results, s))
 	case !config.IsStopCondition(s.StoppedBy):
-		return "", console.Usagef("%s has ended (%s): %s", l.Name, s.StoppedBy, adviseNewLaunch(filepath.Join(results, record.ResultFiles[0])))
+		return "", console.Usagef("%s has ended (%s): %s", l.Name, s.StoppedBy,
+			adviseNewLaunch(filepath.Join(results, record.ResultFiles[0])))
 	case !isExtended:
 		return "", console.Usagef("%s has ended (%s): to train it further, repeat this command with a later stop.%[2]s after --set",
 			l.Name, s.StoppedBy)

@@ -190,7 +190,9 @@ func typed(page string) (commands []string) {
 // pages returns the commands of every page, in their order.
 func pages(t *testing.T) map[string][]string {
 	found := map[string][]string{}
-	for _, pattern := range []string{"*.md", "docs/*.md", "examples/*/README.md", "python/README.md", "scripts/README.md", "tests/README.md"} {
+	for _, pattern := range []string{
+		"*.md", "docs/*.md", "examples/*/README.md", "python/README.md", "scripts/README.md", "tests/README.md",
+	} {
 		files, err := fs.Glob(os.DirFS(".."), pattern)
 		if err != nil {
 			t.Fatal(err)

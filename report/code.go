@@ -24,7 +24,9 @@ func identifyCodes(runs []loadedRun, configs []string) []string {
 	}
 	for _, members := range byConfig {
 		// A run that has recorded more files comes first, and stands for those whose files it includes.
-		slices.SortStableFunc(members, func(a, b int) int { return len(runs[b].Code.Newest().Sources) - len(runs[a].Code.Newest().Sources) })
+		slices.SortStableFunc(members, func(a, b int) int {
+			return len(runs[b].Code.Newest().Sources) - len(runs[a].Code.Newest().Sources)
+		})
 		byCode := map[string][]int{}
 		for _, i := range members {
 			first := members[slices.IndexFunc(members, func(other int) bool { return runs[other].Code.Includes(runs[i].Code) })]

@@ -155,7 +155,9 @@ func (f *Forecast) paretoSection() section {
 	bytes := chart.RangeScatter{Label: "bytes up and down against time to target", X: time, Y: chart.Axis{Unit: chart.Bytes}}
 	for i, color := range f.assignColors() {
 		p := &f.Predictions[i]
-		point := chart.Point{Name: p.Name, X: toChartRange(p.Seconds), Y: toChartRange(p.FindShownBias()), Color: color, Hollow: !p.Efficient}
+		point := chart.Point{
+			Name: p.Name, X: toChartRange(p.Seconds), Y: toChartRange(p.FindShownBias()), Color: color, Hollow: !p.Efficient,
+		}
 		bias.Marks = append(bias.Marks, point)
 		point.Y = toChartRange(p.sumBytes())
 		bytes.Marks = append(bytes.Marks, point)

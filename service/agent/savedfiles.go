@@ -19,7 +19,8 @@ const savedFilesFolder = "files"
 // so that the bundle can be removed. It returns their new folder, or "" if there are none.
 func keepSavedFiles(dir string, r Review) (string, error) {
 	from := filepath.Join(dir, member.BundleFolder, bundle.FilesFolder)
-	if _, err := os.Lstat(from); errors.Is(err, fs.ErrNotExist) || r.ID != "" && len(r.Code.Command) == 0 { // a built-in model writes nothing
+	isBuiltIn := r.ID != "" && len(r.Code.Command) == 0 // such a model writes nothing
+	if _, err := os.Lstat(from); errors.Is(err, fs.ErrNotExist) || isBuiltIn {
 		return "", nil
 	}
 	submitted := map[string]bundle.CodeFile{}

@@ -19,10 +19,11 @@ func TestJailNamesAHiddenInterpreter(t *testing.T) {
 	if err := errors.Join(os.WriteFile(target, script, 0o755), os.Symlink(target, python)); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command(scriptsDir+"jail", venv, "--", python).CombinedOutput(); err == nil || !strings.Contains(string(out), target) {
+	const jail = scriptsDir + "jail"
+	if out, err := exec.Command(jail, venv, "--", python).CombinedOutput(); err == nil || !strings.Contains(string(out), target) {
 		t.Errorf("without the interpreter's folder: %v: %s", err, out)
 	}
-	out, err := exec.Command(scriptsDir+"jail", venv, base, "--", python).CombinedOutput()
+	out, err := exec.Command(jail, venv, base, "--", python).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "localhost") {
 		t.Errorf("with it: %v: %s", err, out)
 	}

@@ -223,7 +223,8 @@ func wantContainer(t *testing.T, role string, o object, pods []string, id string
 		t.Errorf("%s mounts the keys of others", o.Metadata.Name)
 	}
 	made := t.TempDir()
-	if out, err := exec.Command(binary(t), "keys", "make", scriptsDir+"kubernetes/cluster.yaml", "--out", made+"/keys").CombinedOutput(); err != nil {
+	makeKeys := exec.Command(binary(t), "keys", "make", scriptsDir+"kubernetes/cluster.yaml", "--out", made+"/keys")
+	if out, err := makeKeys.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	var want, got []string

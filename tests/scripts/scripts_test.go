@@ -119,7 +119,8 @@ func TestScriptsAreClean(t *testing.T) {
 		t.Skip("no shellcheck here")
 	}
 	scripts := []string{
-		scriptsDir + "cluster", scriptsDir + "jail", scriptsDir + "lab", scriptsDir + "slurm/worker.sbatch", scriptsDir + "slurm/sweep.sbatch",
+		scriptsDir + "cluster", scriptsDir + "jail", scriptsDir + "lab",
+		scriptsDir + "slurm/worker.sbatch", scriptsDir + "slurm/sweep.sbatch",
 		"../launch/hostlab", "../launch/kubelab", "../soak/soak", "testdata/kubernetes.sh", "../../.ci/run",
 	}
 	if out, err := exec.Command("shellcheck", scripts...).CombinedOutput(); err != nil {

@@ -28,7 +28,8 @@ func TestServiceInTheLab_Long(t *testing.T) {
 	}
 	c := exec.Command("unshare", append(alone, "bash", filepath.Join(here, "testdata", "service.sh"))...)
 	c.Dir = t.TempDir()
-	c.Env = append(os.Environ(), "WEIR="+binary(t), "SCRIPTS="+filepath.Join(here, scriptsDir), "HTTPS_PROXY=", "https_proxy=", "NO_PROXY=", "no_proxy=")
+	c.Env = append(os.Environ(), "WEIR="+binary(t), "SCRIPTS="+filepath.Join(here, scriptsDir),
+		"HTTPS_PROXY=", "https_proxy=", "NO_PROXY=", "no_proxy=")
 	out, err := c.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out[max(0, len(out)-16000):])

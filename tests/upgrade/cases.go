@@ -61,7 +61,8 @@ var versionTagPattern = regexp.MustCompile(`(?m)^# (since|until): (\S+)$`)
 // canRun reports whether the comments of a config or a program include the release.
 func (r release) canRun(text string) bool {
 	return !slices.ContainsFunc(versionTagPattern.FindAllStringSubmatch(text, -1), func(tag []string) bool {
-		return tag[1] == "since" && slices.Contains(r.laterVersions, tag[2]) || tag[1] == "until" && slices.Contains(r.earlierVersions, tag[2])
+		return tag[1] == "since" && slices.Contains(r.laterVersions, tag[2]) ||
+			tag[1] == "until" && slices.Contains(r.earlierVersions, tag[2])
 	})
 }
 

@@ -77,7 +77,8 @@ func compareProgramFacts(want, got map[string]string) (differences []difference)
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		if want[name] != got[name] {
-			differences = append(differences, difference{item: name, detail: fmt.Sprintf("is %q, and %q in the release", got[name], want[name])})
+			detail := fmt.Sprintf("is %q, and %q in the release", got[name], want[name])
+			differences = append(differences, difference{item: name, detail: detail})
 		}
 	}
 	return differences

@@ -67,7 +67,8 @@ func TestASlowReceiverGetsAllOutput(t *testing.T) {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
 			var out stallingWriter
-			if err := RunProgram(t.Context(), nil, nil, &out, "sh", "-c", "head -c 60000 /dev/zero"+rest); err != nil || out.bytes != 60000 {
+			err := RunProgram(t.Context(), nil, nil, &out, "sh", "-c", "head -c 60000 /dev/zero"+rest)
+			if err != nil || out.bytes != 60000 {
 				t.Errorf("%d bytes have arrived: %v", out.bytes, err)
 			}
 		})
@@ -101,7 +102,9 @@ func TestEachClientGetsTheStateOfItsOwnWorker(t *testing.T) {
 	if fmt.Sprint(late) != "[a]" || err != nil {
 		t.Errorf("the late workers are %v: %v", late, err)
 	}
-	for name, want := range map[string]string{"a/clients/0": "new", "a/clients/1": "new", "b/clients/1": "", "b/clients/2": "", "b/clients/3": "new"} {
+	for name, want := range map[string]string{
+		"a/clients/0": "new", "a/clients/1": "new", "b/clients/1": "", "b/clients/2": "", "b/clients/3": "new",
+	} {
 		if got, _ := os.ReadFile(dir + "/state/" + name + ".state"); string(got) != want {
 			t.Errorf("%s has %q, want %q", name, got, want)
 		}

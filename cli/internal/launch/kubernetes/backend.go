@@ -195,8 +195,9 @@ func (k *backend) StopRun(ctx context.Context) error {
 		return err
 	}
 	err = errors.New(cmp.Or(o.findFailure(k.Nodes, time.Now()), strings.Join(o.explainDelays(time.Now()), "\n"), "no node runs yet"))
+	args := launch.BuildControlArgs(podConfig, podCluster, podOperatorKeys, "stop")
 	for _, p := range o.selectItems("Pod", "node").selectReachable() {
-		if err = k.runInPod(ctx, p.Metadata.Name, nil, k.term.Out, launch.BuildControlArgs(podConfig, podCluster, podOperatorKeys, "stop")...); err == nil {
+		if err = k.runInPod(ctx, p.Metadata.Name, nil, k.term.Out, args...); err == nil {
 			break
 		}
 	}

@@ -73,7 +73,8 @@ type manifests struct {
 // writeManifests writes the manifests, with the keys for the launch's plan.
 func (l deployment) writeManifests() (*manifests, error) {
 	if l.Kind == launch.KubernetesRun {
-		if err := launch.WriteCluster(l.JoinPath(launch.ClusterFile), l.JoinPath(launch.KeysFolder), l.listNodePods(), l.Plan.Workers); err != nil {
+		err := launch.WriteCluster(l.JoinPath(launch.ClusterFile), l.JoinPath(launch.KeysFolder), l.listNodePods(), l.Plan.Workers)
+		if err != nil {
 			return nil, err
 		}
 	}

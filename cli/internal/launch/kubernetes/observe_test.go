@@ -13,13 +13,15 @@ import (
 func TestFindFailure(t *testing.T) {
 	pod := func(role, status string) string {
 		return fmt.Sprintf(`{"kind": "Pod", "metadata": {"name": "p", "creationTimestamp": "2026-01-01T00:00:00Z",
-			"labels": {"weir/role": %q, "job-name": "j"}}, "status": {"containerStatuses": [{"name": "proxy", "state": {"running": {}}}, {"name": "weir", %s]}}`, role, status[1:])
+			"labels": {"weir/role": %q, "job-name": "j"}}, "status": {"containerStatuses":
+			[{"name": "proxy", "state": {"running": {}}}, {"name": "weir", %s]}}`, role, status[1:])
 	}
 	exit := func(state string, status int) string {
 		return fmt.Sprintf(`{%q: {"terminated": {"exitCode": %d, "message": "the log"}}}`, state, status)
 	}
 	failedJob := `{"kind": "Job", "metadata": {"name": "j"}, "status": {"conditions": [{"type": "Failed", "status": "True"}]}}`
 	wrongNode, noImage := pod("node", exit("lastState", 2)), pod("worker", `{"state": {"waiting": {"reason": "ImagePullBackOff"}}}`)
+	besideSidecar := strings.Replace(pod("worker", exit("state", 2)), `"status": {`, `"status": {"phase": "Running", `, 1)
 	for name, c := range map[string]struct {
 		items []string
 		age   time.Duration
@@ -27,7 +29,7 @@ func TestFindFailure(t *testing.T) {
 	}{
 		"failed job":       {[]string{failedJob, pod("worker", exit("state", 2)), pod("worker", exit("state", 143))}, 0, "status 2:"},
 		"crashed worker":   {[]string{pod("worker", exit("state", 1))}, 0, ""},
-		"beside a sidecar": {[]string{strings.Replace(pod("worker", exit("state", 2)), `"status": {`, `"status": {"phase": "Running", `, 1)}, 0, "status 2:"},
+		"beside a sidecar": {[]string{besideSidecar}, 0, "status 2:"},
 		"one wrong node":   {[]string{wrongNode}, 0, ""},
 		"two wrong nodes":  {[]string{wrongNode, wrongNode}, 0, "the log"},
 		"slow registry":    {[]string{noImage}, time.Second, ""},

@@ -162,7 +162,8 @@ func (s *backend) Fetch(ctx context.Context, dir string, _ launch.Stage) error {
 	}
 	for _, id := range s.listProcesses() {
 		state := s.JoinPath(launch.StateFolder, id)
-		err = errors.Join(err, launch.FetchArchive(func(w io.Writer) error { return launch.WriteResults(w, id, state, "", s.IsPrivate) }, dir))
+		send := func(w io.Writer) error { return launch.WriteResults(w, id, state, "", s.IsPrivate) }
+		err = errors.Join(err, launch.FetchArchive(send, dir))
 	}
 	return errors.Join(err, launch.FetchArchive(func(w io.Writer) error { return launch.WriteSavedFiles(w, project, s.IsPrivate) }, dir),
 		s.CopyLogs(ctx, filepath.Join(dir, local.FetchedFolder)))
@@ -208,7 +209,8 @@ func (s *backend) StopRun(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	args := launch.BuildControlArgs(s.JoinPath(launch.ProjectFolder, record.ConfigFile), s.JoinPath(launch.ClusterFile), s.JoinPath(launch.KeysFolder, launch.OperatorKeys), "stop")
+	args := launch.BuildControlArgs(s.JoinPath(launch.ProjectFolder, record.ConfigFile), s.JoinPath(launch.ClusterFile),
+		s.JoinPath(launch.KeysFolder, launch.OperatorKeys), "stop")
 	return s.run(ctx, nil, nil, s.term.Out, self, args...)
 }
 

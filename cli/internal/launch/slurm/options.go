@@ -35,8 +35,8 @@ func listJobOptions(fields map[string]string, given []string) (options []string)
 				resources = slices.DeleteFunc(resources, func(name string) bool { return name == "gpu" || strings.HasPrefix(name, "gpu:") })
 			}
 			value = strings.Join(resources, ",")
-		case "partition":
-			if all := findOption(given, "--partition", "-p"); slices.Contains(strings.Split(all, ","), value) { // a running job shows only its own
+		case "partition": // a running job shows only its own
+			if all := findOption(given, "--partition", "-p"); slices.Contains(strings.Split(all, ","), value) {
 				value = all
 			}
 		}

@@ -48,7 +48,8 @@ func (j Job) settleStartModel() error {
 
 // awaitsAnotherJob reports whether the job of this process depends on more than the launch's own earlier jobs.
 func (j Job) awaitsAnotherJob() bool {
-	return strings.Contains(os.Getenv("SLURM_JOB_DEPENDENCY"), "after") || slices.ContainsFunc(j.SbatchOptions, dependencyPattern.MatchString)
+	return strings.Contains(os.Getenv("SLURM_JOB_DEPENDENCY"), "after") ||
+		slices.ContainsFunc(j.SbatchOptions, dependencyPattern.MatchString)
 }
 
 var dependencyPattern = regexp.MustCompile(`(^|\s)(--dependency|-d)\S*\s*\S*after`)

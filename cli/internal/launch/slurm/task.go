@@ -107,7 +107,8 @@ func (j Job) RunTask(ctx context.Context, t Task) error {
 		})
 	}
 	id, devices := j.Plan.Workers[t.Rank].ID, strings.FieldsFunc(os.Getenv("CUDA_VISIBLE_DEVICES"), func(r rune) bool { return r == ',' })
-	args := append(launch.AddResumeFlag(j.Launch, "worker", "--job", "--drain="+slurmDrainTimeout.String()), j.Needs.BuildWorkerFlags(devices)...)
+	args := append(launch.AddResumeFlag(j.Launch, "worker", "--job", "--drain="+slurmDrainTimeout.String()),
+		j.Needs.BuildWorkerFlags(devices)...)
 	reachCtx, cancel := context.WithCancel(ctx)
 	processes.Go(func() {
 		if err := launch.AwaitNodes(reachCtx, j.JoinPath(launch.ClusterFile), slurmReachTimeout); err != nil && reachCtx.Err() == nil {
@@ -137,8 +138,8 @@ func (j Job) superviseProcess(ctx context.Context, id string, mustStop func() bo
 		return false, err
 	}
 	defer log.Close()
-	args = append(args, "--id="+id, "--config="+j.JoinPath(launch.ProjectFolder, record.ConfigFile), "--cluster="+j.JoinPath(launch.ClusterFile),
-		"--keys="+j.JoinPath(launch.KeysFolder, id), "--dir="+state, "--data="+j.Data)
+	args = append(args, "--id="+id, "--config="+j.JoinPath(launch.ProjectFolder, record.ConfigFile),
+		"--cluster="+j.JoinPath(launch.ClusterFile), "--keys="+j.JoinPath(launch.KeysFolder, id), "--dir="+state, "--data="+j.Data)
 	policy := supervise.RestartPolicy{FailureWindow: stableRunTime}
 	for {
 		c := exec.Command(j.JoinPath(launch.BinaryFile), args...)

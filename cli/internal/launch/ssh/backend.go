@@ -73,8 +73,9 @@ func (s *backend) newHosts(l layout) *Hosts {
 	isRemoved := func(p Process) bool { return p.Role == workerRole && !slices.Contains(l.listWorkerIDs(), p.ID) }
 	return &Hosts{
 		Term: console.Terminal{Out: io.Discard, Err: s.term.Err}, Run: s.run,
-		Processes: slices.DeleteFunc(l.listHostProcesses(), isRemoved),
-		Dir:       remoteParent + "/" + l.Name + "-" + l.ID, ClusterFile: l.JoinPath(launch.ClusterFile), Keys: l.JoinPath(launch.KeysFolder),
+		Processes:   slices.DeleteFunc(l.listHostProcesses(), isRemoved),
+		Dir:         remoteParent + "/" + l.Name + "-" + l.ID,
+		ClusterFile: l.JoinPath(launch.ClusterFile), Keys: l.JoinPath(launch.KeysFolder),
 		runDir: launch.StateFolder,
 		settings: hostSettings{
 			Config: launch.ProjectFolder + "/" + record.ConfigFile, Trainer: l.Trainer, Source: l.Source, IsPrivate: l.IsPrivate,
@@ -117,7 +118,8 @@ func (s *backend) installProject(ctx context.Context, machine string) error {
 				build.Version())
 		}
 	}
-	return h.runRemotely(ctx, machine, newFileInput(s.JoinPath(launch.ProjectFile)), nil, h.inDir("./weir launch step install "+launch.ProjectFolder))
+	return h.runRemotely(ctx, machine, newFileInput(s.JoinPath(launch.ProjectFile)), nil,
+		h.inDir("./weir launch step install "+launch.ProjectFolder))
 }
 
 // Start implements launch.Backend. A run that has begun continues on the machines that answer.

@@ -91,7 +91,8 @@ func WriteScriptFiles(term console.Terminal, dir string, p launch.Plan, machines
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
-	if err := launch.WriteCluster(filepath.Join(dir, launch.ClusterFile), filepath.Join(dir, launch.KeysFolder), nodes, p.Workers); err != nil {
+	err := launch.WriteCluster(filepath.Join(dir, launch.ClusterFile), filepath.Join(dir, launch.KeysFolder), nodes, p.Workers)
+	if err != nil {
 		os.Remove(filepath.Join(dir, launch.ClusterFile)) //nolint:errcheck // it would only block the next attempt
 		return err
 	}

@@ -56,7 +56,9 @@ func (h *Hosts) checkReach(ctx context.Context, workers []Process) error {
 // formatStart returns the command that starts a process, unless it runs.
 func (h *Hosts) formatStart(p Process) string {
 	own := h.runDir + "/" + p.ID
-	args := []string{"./weir", p.Role, "--id", p.ID, "--config", h.settings.Config, "--cluster", launch.ClusterFile, "--dir", own, "--insecure"}
+	args := []string{
+		"./weir", p.Role, "--id", p.ID, "--config", h.settings.Config, "--cluster", launch.ClusterFile, "--dir", own, "--insecure",
+	}
 	if h.Keys != "" {
 		args = append(args[:len(args)-1], "--keys", launch.KeysFolder+"/"+p.ID)
 	}

@@ -79,7 +79,9 @@ func (s *Script) copyProject(p ScriptProject) (c projectCopy, err error) {
 		}
 	}
 	c.files, c.config = newArchiveInput(source, names...), newFileInput(p.ConfigFile)
-	code := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return launch.IsSameFile(filepath.Join(source, name), s.HostsFile) })
+	code := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return launch.IsSameFile(filepath.Join(source, name), s.HostsFile)
+	})
 	digest := sha256.New()
 	fmt.Fprintf(digest, "%q", p.Sets)
 	err = errors.Join(c.config.write(digest), newArchiveInput(source, code...).write(digest))
