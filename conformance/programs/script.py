@@ -95,7 +95,7 @@ def train_with_transformers(run: weir.Joined, steps: Steps) -> None:
 
     follows = kind == "budget-hf"
     callbacks = [Hooks(), weir.hf.Callback(run, keep=[steps, ema], follow_budget=follows)]
-    arguments = {
+    arguments: dict[str, Any] = {
         "output_dir": run.folder,
         # The epochs are the harder case of a budget: an epoch has four steps.
         **({"num_train_epochs": OWN_STEPS // 4} if follows else {"max_steps": OWN_STEPS}),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import torch
 
-_CHUNK_SIZE = 1 << 16  # elements for each thread: a chunk's temporaries stay in the CPU's cache
+_CHUNK_SIZE = 1 << 15  # elements for each thread: a chunk's temporaries stay in the CPU's cache
 
 
 def add_change(view: torch.Tensor, trained: torch.Tensor, narrow: torch.dtype) -> None:
