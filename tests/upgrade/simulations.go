@@ -229,6 +229,9 @@ func describeRun(run string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	if facts["origin.rules"] != "" { // a new run has the rules of its release
+		facts["origin.rules"] = ""
+	}
 	for name, content := range files {
 		facts[name] = ""
 		if strings.HasSuffix(name, ".csv") {
