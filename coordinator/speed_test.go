@@ -108,7 +108,7 @@ func TestShortRoundsAndBudgetOnRealSpeeds(t *testing.T) {
 				slow = append(slow, row[did])
 			}
 		}
-		if want := []string{"16", "3", "16"}; !slices.Equal(slices.Compact(slices.Clone(slow)), want) {
+		if want := []string{"2", "3", "16"}; !slices.Equal(slices.Compact(slices.Clone(slow)), want) {
 			t.Errorf("client 7 takes %v steps, want %v in turn", slow, want)
 		}
 		if s := l.summary(l.ids[0]); s.StoppedBy != "steps" || s.Steps != total || total < 12000 || total >= 12016 {

@@ -9,6 +9,9 @@ import (
 // slower than the median therefore keep all their steps.
 const maxMedianRounds = 1.5
 
+// probesPerRound is the ratio of a round's steps to those of a probe: see CountProbeSteps.
+const probesPerRound = 8
+
 // StepRule gives a client fewer local steps if it is slower than a reference speed. The zero value
 // leaves every round as it is configured. See docs/local-training.md#steps-by-speed.
 type StepRule struct {
@@ -34,6 +37,10 @@ func (r StepRule) CountSteps(reference, own float64) int {
 	}
 	return StepsBySpeed(r.Steps, reference, own)
 }
+
+// CountProbeSteps returns the steps of a round that measures a client's speed. With all steps, a machine
+// that is eight times slower than the others would make the first round last eight.
+func (r StepRule) CountProbeSteps() int { return (r.Steps + probesPerRound - 1) / probesPerRound }
 
 // ScaleUpdate returns the factor for the update of a round with the given steps. The noise in a sum
 // of steps grows with the root of their number, so a shortened round gets the noise of a whole one.

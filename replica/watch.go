@@ -76,8 +76,7 @@ func (r *Run[T]) checkRareReporter(done float64) {
 		own := l.Standing(id).Committed
 		others := (l.Counts().Committed - own) / uint64(clients-1)
 		isRare := others >= max(minUsefulUpdates, rareReportRatio*own) && (done == 0 || float64(own) < minUsefulUpdates*done)
-		// A real machine's first round is not shortened, and says nothing about the later ones.
-		if l.Share(id) <= 0.5 || !isRare || !l.Standing(id).Present || r.config.Local.ShortenSlowRounds && own < 2 {
+		if l.Share(id) <= 0.5 || !isRare || !l.Standing(id).Present {
 			continue
 		}
 		j.Watch.HasRareReporter = true

@@ -27,7 +27,7 @@ func (c *Config) emulatesSpeed() bool { return c.Emulate && !c.KeepsRealSpeed }
 // computeWorkload returns the work of a client's next round where that depends on the client's
 // speed: its epochs under a time budget, or its steps. Otherwise both are 0. An emulated machine
 // has the configured speed. A real machine has the speed of its last round, and starts with one
-// epoch or with all steps. assignedSteps is protocol.Note.Steps, which a restart of the worker does not lose.
+// epoch, a probe or all steps. assignedSteps is protocol.Note.Steps, which a restart of the worker does not lose.
 func (e *emulator[T]) computeWorkload(c *hostedClient[T], assignedSteps int) (epochs float64, steps int) {
 	budget, rule := float64(e.cfg.Run.Local.Budget), e.cfg.Run.Local.StepRule()
 	switch {
@@ -39,6 +39,8 @@ func (e *emulator[T]) computeWorkload(c *hostedClient[T], assignedSteps int) (ep
 		return budget / c.nanosPerEpochOrStep, 0
 	case budget > 0:
 		return 1, 0
+	case rule.ShortensSlowRounds || e.cfg.Run.Stop.Steps > 0: // in other runs a probe would change the amount of training
+		return 0, rule.CountProbeSteps()
 	case rule.Steps > 0 && c.nanosPerEpochOrStep > 0 && e.runFastestStepNanos > 0: // a leader before release 0.7.0 assigns no steps
 		return 0, rule.CountSteps(e.runFastestStepNanos, c.nanosPerEpochOrStep)
 	}
