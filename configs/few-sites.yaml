@@ -37,8 +37,8 @@ compress:
   feedback: econtrol
   down: {kind: topk, density: 0.2, values: int2, format: int8}
 
-# FedFix makes a version at fixed times. The update memory makes slow sites count, and its step is at most 2.5 times FedAvg's.
-aggregate: {kind: fedfix, window: auto, memory: mean, scale: 2.5}
+# FedFix makes a version at fixed times. The update memory makes slow sites count, and its step is at most twice FedAvg's.
+aggregate: {kind: fedfix, window: auto, memory: mean, scale: 2}
 
 # An update counts less if the model has moved unusually far since its base version.
 staleness: {kind: gap}
