@@ -141,7 +141,7 @@ func applyUpdates(tb testing.TB, n *node[float32]) (log []byte) {
 		for rest := someUpdate(tb, n, i, at.Seq); len(rest) > 0; rest = rest[compress.SizeOf(rest):] {
 			u.frames = append(u.frames, rest[:compress.SizeOf(rest)])
 		}
-		log = append(log, applyEntries(tb, n, u.logEntries(n.state.Time+1e9)...)...)
+		log = append(log, applyEntries(tb, n, u.logEntries(n.state.Time+1e9, &n.cfg.Run)...)...)
 	}
 	return log
 }

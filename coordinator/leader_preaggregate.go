@@ -138,7 +138,7 @@ func (q *updateQueue[T]) sumQueuedUpdates() (rejected []timestampedUpdate, mustF
 		if err != nil {
 			return nil, false, err
 		}
-		d := f.sum.Add(*u.admissionEntry(u.timestamp), frames)
+		d := f.sum.Add(*u.admissionEntry(u.timestamp, &q.cfg.Run), frames)
 		if d == nil {
 			return []timestampedUpdate{u}, true, nil
 		}
@@ -207,7 +207,7 @@ func (q *updateQueue[T]) proposeIndividually(ctx context.Context, updates []time
 		if q.bufferQuota.release(u.update); err != nil {
 			return err
 		}
-		for _, e := range u.logEntries(u.timestamp) {
+		for _, e := range u.logEntries(u.timestamp, &q.cfg.Run) {
 			if err := q.proposeAtLogPace(ctx, e); err != nil {
 				return err
 			}

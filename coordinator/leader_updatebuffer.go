@@ -6,6 +6,7 @@ import (
 
 	"weir/client"
 	"weir/compress"
+	"weir/config"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
@@ -26,7 +27,6 @@ type update struct {
 	rejectionReason ledger.Reason
 	trainerError    string // one-line error message if the trainer failed
 	fromV3Worker    bool   // see ledger.Command.FromV3Worker
-	spendsBudget    bool   // the run has stop.steps
 
 	receivedBytes int       // bytes received so far
 	reservedBytes int       // bytes reserved from the buffer quota
@@ -35,15 +35,15 @@ type update struct {
 
 // admissionEntry returns the log entry that asks the ledger to admit the update, without the
 // frames.
-func (u *update) admissionEntry(now int64) *replica.Admission {
-	c := client.NewAdmission(now, compress.ID{Client: u.client, Seq: u.seq, Base: u.baseVersion}, &u.report, u.spendsBudget)
+func (u *update) admissionEntry(now int64, run *config.Config) *replica.Admission {
+	c := client.NewAdmission(now, compress.ID{Client: u.client, Seq: u.seq, Base: u.baseVersion}, &u.report, run.Stop.Steps > 0)
 	c.Fault, c.Why, c.FromV3Worker = u.rejectionReason, u.trainerError, u.fromV3Worker
 	return &replica.Admission{Command: c, Report: u.report}
 }
 
 // logEntries returns the update as log entries: its frames, with the admission in the last entry.
-func (u *update) logEntries(now int64) []replica.Entry {
-	a := u.admissionEntry(now)
+func (u *update) logEntries(now int64, run *config.Config) []replica.Entry {
+	a := u.admissionEntry(now, run)
 	all := make([]replica.Entry, 0, max(1, len(u.frames)))
 	if n := len(u.frames) - 1; n >= 0 {
 		for _, frame := range u.frames[:n] {

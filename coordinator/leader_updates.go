@@ -165,7 +165,7 @@ func (q *updateQueue[T]) timestampAndPropose(ctx context.Context, u *update) err
 	now := q.loop.nextTimestampFrom(q.lastUpdateTimestamp + minUpdateSpacing)
 	q.lastUpdateTimestamp = now
 	if q.recordArrival(u, now); !shouldQueue {
-		return q.flushAndPropose(ctx, u.logEntries(now)...)
+		return q.flushAndPropose(ctx, u.logEntries(now, &q.cfg.Run)...)
 	}
 	queued := *u // the copy takes over the buffer and the quota, which the caller would otherwise release
 	u.buffer, u.reservedBytes = nil, 0
@@ -176,7 +176,6 @@ func (q *updateQueue[T]) timestampAndPropose(ctx context.Context, u *update) err
 // recordArrival marks an update as proposed, and completes its report.
 func (q *updateQueue[T]) recordArrival(u *update, now int64) {
 	q.proposedRoundByClient[u.client] = u.seq
-	u.spendsBudget = q.cfg.Run.Stop.Steps > 0
 	u.report.Logged = q.assignmentLatencyNanos[u.client]
 	u.report.Waits = q.waits.collectWaits(q.cfg.Run.Rules(), u.client, &u.report)
 	if u.rejectionReason == ledger.None && !q.cfg.hasFixedDurations() {
@@ -301,7 +300,7 @@ func (q *updateQueue[T]) proposeUpdateAndWait(ctx context.Context, u *update, no
 	if err := q.proposeEarlyFrames(ctx, u, ctx.Err); err != nil {
 		return err
 	}
-	all := u.logEntries(now)
+	all := u.logEntries(now, &q.cfg.Run)
 	last := len(all) - 1
 	if err := q.proposer.add(ctx, all[:last]...); err != nil {
 		return err
