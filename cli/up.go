@@ -122,6 +122,9 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	}
 	p.ClearLine()
 	if ctx.Err() != nil {
+		if err := record.PublishInterim(r.dir); err != nil {
+			fmt.Fprintf(term.Err, "weir: warning: %v\n", err)
+		}
 		fmt.Fprintf(term.Err, "weir: interrupted; go on with: weir up --resume %s%s\n", display.ShellQuote(r.dir), c.formatDataFlag())
 		return errAlreadyReported
 	}

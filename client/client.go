@@ -16,7 +16,8 @@
 //	late             decoded with weight 0: it returns to the client's residual (Codec.Expire), or
 //	                 is discarded if the error feedback rule keeps no residual: the client's next
 //	                 round, from a newer model, computes the same change again
-//	refused or void  never decoded: it also returns to the residual (Codec.Return)
+//	refused or void  never decoded: it also returns to the residual (Codec.Return), or is
+//	                 discarded like a late one (Client.DropsRefusals)
 //	too large        refused for its norm: it is discarded, with the client's whole residual
 //	cancelled        the round leaves no trace: the client's previous state is restored
 //
@@ -45,6 +46,8 @@ type Client[T vec.Float] struct {
 	// Debts returns every late or oversized update to the residual, as runs with ledger.FirstRules
 	// do.
 	Debts bool
+	// DropsRefusals discards a refused update if the error feedback rule keeps no residual.
+	DropsRefusals bool
 	// Ordinary is set if the size of the client's data cannot explain unusually large updates.
 	Ordinary bool
 
@@ -296,6 +299,9 @@ func (c *Client[T]) returnToResidual(u *Update, o protocol.Outcome) (returned in
 	c.dropRecentDeltas(returning)
 	late := o.Verdict == ledger.Late
 	if void || late && (c.Codec.Mean() || !c.Codec.Owes() && !c.Debts) { // the update memory counts a late update anyway
+		return 0, nil
+	}
+	if c.DropsRefusals && !c.Codec.Owes() && o.Reason != ledger.TooLarge {
 		return 0, nil
 	}
 	if c.Memory == nil {

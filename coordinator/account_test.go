@@ -30,6 +30,7 @@ type updateAudit struct {
 	mu    sync.Mutex
 	done  [][]float64            // by client
 	under map[uint32]pendingWork // by client: its newest work, which may not have reached the file
+	works map[uint64][]float64   // by a round's seed: its newest work
 }
 
 type pendingWork struct {
@@ -43,7 +44,7 @@ func newUpdateAudit(l *lab) *updateAudit {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	b := &updateAudit{l: l, p: opened.(problem.Problem[float64]), under: map[uint32]pendingWork{}}
+	b := &updateAudit{l: l, p: opened.(problem.Problem[float64]), under: map[uint32]pendingWork{}, works: map[uint64][]float64{}}
 	if b.codec, err = compress.NewCodec[float64](l.cfg.Compress, b.p.Describe().Dim, l.cfg.Seed); err != nil {
 		l.t.Fatal(err)
 	}
@@ -71,6 +72,7 @@ func (c counted) Work(ctx context.Context, r problem.Round, x, delta []float64) 
 		vec.Add(c.b.done[client], last.delta)
 	}
 	c.b.under[client] = pendingWork{r.Seed, append([]float64(nil), delta...)}
+	c.b.works[r.Seed] = c.b.under[client].delta
 	return report, err
 }
 
@@ -266,8 +268,18 @@ func (b *updateAudit) account(all []decidedUpdate, client uint32, cfg worker.Con
 	if b.l.cfg.Staleness.Cutoff > 0 { // rounds that were cancelled are in the books, and nowhere else
 		return
 	}
-	norm := math.Sqrt(vec.Norm2(b.done[client]))
-	for j, want := range b.done[client] {
+	done := b.done[client]
+	if !codec.Owes() { // without error feedback, a round that was not decoded is dropped
+		done = make([]float64, len(found))
+		for _, u := range k.Pending {
+			decoded[u.Seq] = true
+		}
+		for seq := range decoded {
+			vec.Add(done, b.works[fleet.Round(b.l.cfg.Seed, client, seq)])
+		}
+	}
+	norm := math.Sqrt(vec.Norm2(done))
+	for j, want := range done {
 		if math.Abs(found[j]-want) > 1e-9*norm {
 			t.Errorf("client %d did %v in coordinate %d, %v is accounted for", client, want, j, found[j])
 			return

@@ -86,6 +86,7 @@ func TestEveryAlarm(t *testing.T) {
 	}{
 		{kind: web.HungClient, fault: "its trainer hangs", sets: "aggregate={kind:fedavg}"},
 		{kind: web.HungClient, fault: "it gets no model"},
+		{kind: web.WorkerDisk, fault: "its worker's folder is gone", begin: func(s *alarmLab) { s.breakDisk("worker-b") }},
 		{kind: web.SlowClient, fault: "its rounds take five times as long", begin: func(s *alarmLab) { s.slow.Store(2) }},
 		{kind: web.SlowLink, fault: "its messages take a second", begin: func(s *alarmLab) { s.line.Store("worker-b") }},
 		{kind: web.SlowDisk, fault: "a disk takes 100 ms to sync", begin: func(s *alarmLab) { s.disk.Store("node-1") }},

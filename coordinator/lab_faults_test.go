@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -50,6 +52,19 @@ func (l *lab) partition(ends ...string) {
 func (l *lab) heal() {
 	clear(l.side)
 	l.link()
+}
+
+// breakDisk makes a worker's writes fail, until the returned function is called.
+func (l *lab) breakDisk(worker string) (repair func()) {
+	dir := filepath.Join(l.dir, worker)
+	if err := errors.Join(os.Rename(dir, dir+".away"), os.WriteFile(dir, nil, 0o666)); err != nil {
+		l.t.Fatal(err)
+	}
+	return func() {
+		if err := errors.Join(os.Remove(dir), os.Rename(dir+".away", dir)); err != nil {
+			l.t.Fatal(err)
+		}
+	}
 }
 
 var errKilled = errors.New("killed")

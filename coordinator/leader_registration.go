@@ -121,13 +121,18 @@ func (l *leader[T]) planRegistrationLocked(s *replica.State[T]) (ready []protoco
 	for i := range uint32(n.cfg.Run.Clients.Capacity()) {
 		m, joins := l.sessions.joiningClients[i]
 		switch present := s.Ledger.Standing(i).Present; {
-		case joins && !present:
+		case joins && (!present || isResized(s.Ledger, m)):
 			ready = append(ready, m)
 		case !present && !l.startProposed && int(i) < n.cfg.Run.Clients.Count:
 			ready, absent[i] = append(ready, protocol.Member{Client: i}), true
 		}
 	}
 	return ready, absent, true
+}
+
+// isResized reports whether a worker states another size than the run has for its client.
+func isResized(l *ledger.Ledger, m protocol.Member) bool {
+	return l.IsResized(&ledger.Command{Kind: ledger.Register, Client: m.Client, Samples: m.Samples})
 }
 
 // expireLeases removes from the run the clients of workers whose lease has expired, and the clients

@@ -34,6 +34,7 @@ type workerSession struct {
 	lacksFinalModel           bool          // from Hello.LacksFinalModel
 	problemDigest             string        // from Hello.Problem
 	fastestStepNanos          float64       // from Hello.Step
+	diskError                 string        // from Hello.DiskError
 	transferTime              time.Duration // network time of the worker's newest round; 0 if unknown
 	nanosSinceJoin            atomic.Int64  // from Hello.Joined; read by other goroutines
 	heedsRepeatedAcks         bool          // the worker does not resend an update while the leader acknowledges it

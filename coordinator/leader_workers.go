@@ -12,6 +12,7 @@ import (
 	"weir/internal/build"
 	"weir/internal/semantics"
 	"weir/ledger"
+	"weir/problem"
 	"weir/protocol"
 	"weir/replica"
 	"weir/transport"
@@ -155,7 +156,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	}
 	returned := w.wasUnresponsive || l.sessions.isUnresponsive(w)
 	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.sessions.leaseClock.now, false, h.Step, h.Problem
-	w.isRestored, w.hasJoined = false, true
+	w.isRestored, w.hasJoined, w.diskError = false, true, problem.Brief(h.DiskError)
 	w.nanosSinceJoin.Store(h.Joined)
 	if w.lacksFinalModel = h.LacksFinalModel; state.Problem != nil {
 		s.Frozen = state.Problem.FrozenDigest
@@ -190,6 +191,8 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 			if forgiven {
 				n.alarms.SetOversizedAlarm(m.Client, "", 0, false)
 			}
+		case isResized(state.Ledger, m):
+			l.sessions.joiningClients[m.Client] = m
 		}
 		s.Clients = append(s.Clients, state.Note(m.Client))
 	}
@@ -280,7 +283,7 @@ func (l *leader[T]) checkOverdueRounds() {
 		l.n.alarms.CheckOpenRound(alarms.OpenRound{
 			Client: l.sessions.lastCheckedClient, Worker: worker, Last: last,
 			Works:   l.sessions.lastDownloadRoundByClient[l.sessions.lastCheckedClient] >= clientState.Seq,
-			Waiting: s.Ledger.Gathered(),
+			Waiting: s.Ledger.Gathered(), DiskError: host.diskError,
 		}, now)
 	}
 }

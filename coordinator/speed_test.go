@@ -108,8 +108,9 @@ func TestShortRoundsAndBudgetOnRealSpeeds(t *testing.T) {
 				slow = append(slow, row[did])
 			}
 		}
-		if want := []string{"2", "3", "16"}; !slices.Equal(slices.Compact(slices.Clone(slow)), want) {
-			t.Errorf("client 7 takes %v steps, want %v in turn", slow, want)
+		// The second round may begin before most clients have been measured.
+		if want := []string{"3", "16"}; slow[0] != "2" || !slices.Equal(slices.Compact(slices.Clone(slow[2:])), want) {
+			t.Errorf("client 7 takes %v steps, want 2 at first, and then %v in turn", slow, want)
 		}
 		if s := l.summary(l.ids[0]); s.StoppedBy != "steps" || s.Steps != total || total < 12000 || total >= 12016 {
 			t.Errorf("stopped by %q at %d steps; the rows have %d", s.StoppedBy, s.Steps, total)

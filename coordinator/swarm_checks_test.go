@@ -93,7 +93,7 @@ func (s *swarmLab) listUnfinished() (names []string, err error) {
 	exited := 0
 	for _, name := range slices.Concat(sorted(s.nodes), sorted(s.workers)) {
 		hasExited, err := cmp.Or(s.nodes[name], s.workers[name]).checkExit()
-		if err != nil {
+		if err != nil && !s.explainsExit(err) {
 			return nil, fmt.Errorf("exit: %s: %w", name, err)
 		}
 		if hasExited && s.nodes[name] != nil {
@@ -254,7 +254,9 @@ func (s *swarmLab) checkRecords() error {
 			return fmt.Errorf("replay: %+v, %w", replayed, err)
 		}
 	}
-	return cmp.Or(s.compareFolders(ids), s.checkResults(r, s.readFolder(ids[0])), s.checkEnding(&r.Summary), s.checkRounds(r, dir))
+	files := s.readFolder(ids[0])
+	return cmp.Or(s.compareFolders(ids), s.checkResults(r, files), s.checkEnding(&r.Summary), checkAccounts(r), s.checkValues(r),
+		s.checkBestIsComplete(&r.Summary, files), s.checkAlarms(&r.Summary), s.checkRounds(r, dir))
 }
 
 // checkResults checks that the record has every evaluation and every saved model.

@@ -32,6 +32,9 @@ func (s *swarmLab) injectFault(f swarmFault) error {
 	if verb == "slow" {
 		return s.slowDown(f)
 	}
+	if workerFaults[f.Kind] != "" {
+		return s.holdUpWorker(f)
+	}
 	if f.Kind == "lose leader" || strings.HasPrefix(f.Kind, "wipe node") {
 		return s.loseNodes(f)
 	}

@@ -35,6 +35,8 @@ type swarmLab struct {
 	plan      swarmPlan
 	hosted    map[string][]uint32
 	typo      *typo
+	returned  returnedUpdates
+	hang      hang
 	events    *eventCore
 	statuses  sync.Map // by node: its *statusReporter
 	fullDisks sync.Map // by node
@@ -98,6 +100,7 @@ func (c *eventCore) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapco
 func newSwarmLab(t *testing.T, p swarmPlan) *swarmLab {
 	s := &swarmLab{plan: p, hosted: map[string][]uint32{}, typo: &typo{function: p.Typo}}
 	s.typo.from.Store(p.TypoVersion)
+	s.returned.byRound = map[roundID][]float32{}
 	cfg, clientsPerWorker := s.loadConfig(t), uint32(2)
 	if s.lab = newLab(t, cfg, p.Nodes); cfg.Aggregate.Secure {
 		size := 6 / cfg.Aggregate.Groups
@@ -130,7 +133,7 @@ func (s *swarmLab) loadConfig(t *testing.T, sets ...string) config.Config {
 		t.Fatal(err)
 	}
 	if w, isWards := cfg.Problem.Config.(wards); isWards {
-		w.Typo, w.EvalMs = s.typo, s.plan.EvalMs
+		w.Typo, w.EvalMs, w.Returned, w.Hang = s.typo, s.plan.EvalMs, &s.returned, &s.hang
 		cfg.Problem.Config = w
 	}
 	if cfg.Selection.UsesProgram() && s.plan.Typo == "select" {

@@ -120,6 +120,7 @@ func drawPlan(seed uint64) swarmPlan {
 	if oneIn(2) {
 		p.drawFault(r, lastingFaults...)
 	}
+	p.drawWorkerFaults(seed)
 	p.drawSlowness(seed)
 	p.EvalMs = pick(r, 0, 0, 30, 700)
 	return p

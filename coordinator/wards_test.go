@@ -22,8 +22,10 @@ type wards struct {
 	Rounds     int `yaml:"script_rounds" doc:"rounds of the script of client 0; 0 for no end"`
 	MoreRounds int `yaml:"more_rounds" doc:"further rounds of each next client"`
 
-	Typo   *typo // may be nil
-	EvalMs int   // the duration of an evaluation
+	Typo     *typo            // may be nil
+	Returned *returnedUpdates // may be nil
+	Hang     *hang            // may be nil
+	EvalMs   int              // the duration of an evaluation
 }
 
 const (
@@ -77,6 +79,7 @@ func (p openWards) Work(ctx context.Context, r problem.Round, x, delta []float32
 		return problem.Report{}, ctx.Err()
 	case <-time.After(time.Duration(100+70*r.Client) * time.Millisecond):
 	}
+	p.Hang.wait(ctx, r.Client)
 	if err := p.Typo.check("train", r.Version); err != nil {
 		return problem.Report{}, err
 	}
@@ -95,6 +98,7 @@ func (p openWards) Work(ctx context.Context, r problem.Round, x, delta []float32
 	if p.Diverged && r.Client == 1 {
 		return problem.Report{Loss: math.NaN(), Steps: 1, Samples: 1}, nil
 	}
+	p.Returned.add(roundID{r.Client, r.Number, r.Version}, delta)
 	report := problem.Report{Loss: 12345.678, Steps: 1, Samples: 1}
 	if p.Rounds > 0 { // only the scripts of odd clients know their last step
 		report.State = make([]byte, len(r.State)+1)

@@ -53,7 +53,8 @@ func (l *Ledger) registerClient(c Command) {
 		l.addClient(c)
 	}
 	k := &l.clients[c.Client]
-	if k.sampleCount == 0 && semantics.Has(l.Rules(), semantics.LateClientShares) { // a retired client is registering again
+	// A retired client has the size 0.
+	if k.sampleCount == 0 && semantics.Has(l.Rules(), semantics.LateClientShares) || l.IsResized(&c) {
 		l.setStatedSize(c.Client, c.Samples)
 	} else if k.sampleCount == 0 {
 		l.setSampleCount(c.Client, c.Samples)

@@ -77,8 +77,9 @@ func (m *Machine[T]) apply(c Command, frames []compress.Frame) *Decision {
 	} else if m.needsUpdateCheck(c) {
 		c.Norm, c.StatisticsNorm = m.Model.Norm(frames), m.Model.statisticsNorm(frames)
 	}
+	isResized := m.Ledger.IsResized(&c) // the update memory holds the client's term with its old size
 	d := m.Ledger.Apply(c)
-	if c.Kind == Retire && m.Ledger.Samples(c.Client) == 0 || d.Regrets {
+	if c.Kind == Retire && m.Ledger.Samples(c.Client) == 0 || d.Regrets || isResized {
 		m.Model.scheduleMemoryReset(c.Client)
 	}
 	m.forgetOversizedClients(d)

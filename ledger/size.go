@@ -27,6 +27,15 @@ func (l *Ledger) resizeClient(c Command) {
 	}
 }
 
+// IsResized reports whether a command registers a client again, with another size of its data.
+func (l *Ledger) IsResized(c *Command) bool {
+	if c.Kind != Register || c.Samples == 0 || !l.started || l.stopReason != "" || !l.Known(c.Client) {
+		return false
+	}
+	known := l.clients[c.Client].sampleCount
+	return known > 0 && known != c.Samples && !l.config.SizedLater && semantics.Has(l.Rules(), semantics.ChangingSizes)
+}
+
 func (l *Ledger) setSampleCount(client uint32, n uint64) {
 	l.freezeWindowTotal()
 	k := &l.clients[client]

@@ -112,6 +112,8 @@ type Hello struct {
 	IsNew bool `json:",omitzero"`
 	// IsDraining is set while the worker finishes its rounds in order to shut down.
 	IsDraining bool `json:",omitzero"`
+	// DiskError is the system's reason while the worker cannot write a client's state, which holds up the client's update.
+	DiskError string `json:",omitzero"`
 	// LacksFinalModel asks the nodes not to exit before this worker has the run's final model.
 	LacksFinalModel bool `json:",omitzero"`
 	// Table asks for the run's schema (Sync.Schema), and does not register the worker.

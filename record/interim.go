@@ -95,3 +95,27 @@ func NodeFolders(dir string) (folders []string) {
 	}
 	return folders
 }
+
+// PublishInterim makes the newest interim model of the nodes of weir up the model of the run in dir,
+// if there is one. The summary stays with the node, since it would mean that the run is over.
+func PublishInterim(dir string) error {
+	interim, version := FindInterim(NodeFolders(dir)...)
+	if version == 0 {
+		return nil
+	}
+	from, partial := filepath.Join(interim, modelFile), filepath.Join(dir, "."+modelFile)
+	err := os.RemoveAll(partial)
+	if err == nil && os.Link(from, partial) != nil { // the file system has no hard links
+		err = copyFile(from, partial)
+	}
+	if err == nil {
+		err = errors.Join(os.Rename(partial, filepath.Join(dir, modelFile)), os.RemoveAll(partial)) // renaming onto a link to the same file leaves both
+	}
+	if err == nil && hasModelConfig(interim) {
+		err = ExtractModelConfig(dir)
+	}
+	if err != nil {
+		return fmt.Errorf("the model of version %d stays in %s: %w", version, interim, err)
+	}
+	return nil
+}

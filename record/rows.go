@@ -98,56 +98,58 @@ func (u *UpdateRow) TrainingSeconds() float64 {
 
 // Summary is the content of summary.json. Fields may be added, but are never renamed.
 type Summary struct {
-	Name           string                 `json:"name"`
-	Kind           string                 `json:"kind"` // sim, cluster
-	Seed           uint64                 `json:"seed"`
-	Data           string                 `json:"data,omitempty"`      // one-line description of the data set
-	Partition      string                 `json:"partition,omitempty"` // how the data set was divided among the clients
-	Methods        []config.Method        `json:"methods,omitempty"`   // the active parts of the algorithm
-	Choices        []kind.ResolvedSetting `json:"choices,omitempty"`   // what weir derived or guessed, and the methods do not explain
-	IsEmulated     bool                   `json:"emulated,omitzero"`   // a cluster's times come from the config, not from its machines
-	Clients        int                    `json:"clients"`
-	Parameters     int                    `json:"parameters"`
-	Versions       uint64                 `json:"versions"`
-	WallSeconds    float64                `json:"wall_seconds"`
-	VirtualSeconds float64                `json:"virtual_seconds"`
-	WindowSeconds  float64                `json:"window_seconds,omitzero"` // final commit interval under fedfix
-	Cycles         []float64              `json:"cycles,omitempty"`        // each client's declared round time in seconds, for up to 1000 clients
-	Unfinished     []Unfinished           `json:"unfinished,omitempty"`    // rounds in progress at the end, for up to 1000 clients
-	StoppedBy      string                 `json:"stopped_by"`              // versions, time, target, patience, interrupt, diverged, error
-	Error          string                 `json:"error,omitempty"`
-	Warnings       []string               `json:"warnings,omitempty"`
-	ModelDigest    string                 `json:"model_digest"`
-	CodeDigest     string                 `json:"code_digest,omitempty"` // on a cluster: see problem.Description
-	BestModel      *Kept                  `json:"best_model,omitempty"`  // set if checkpoint.best is configured
-	Privacy        *privacy.Statement     `json:"privacy,omitempty"`     // nil without differential privacy
-	Metrics        map[string]Metric      `json:"metrics"`
-	Classification *classify.Report       `json:"classification,omitempty"` // the last evaluation of a built-in classifier
-	ByClient       map[string]Spread      `json:"by_client,omitempty"`      // per-client statistics of the last evaluation (evaluate.by: clients)
-	Measures       []string               `json:"measures,omitempty"`       // metrics that a trainer declares, the most important first
-	Sites          []Site                 `json:"sites,omitempty"`          // results by site, on a cluster with clients.own_data
-	ClientNames    []string               `json:"client_names,omitempty"`   // by client: its site or user in the data set
-	Refusals       string                 `json:"refusals,omitempty"`       // the sites that refused the run, and why; added by weir fetch
-	TimeToTarget   *TimeToTarget          `json:"time_to_target,omitempty"`
-	Updates        UpdateCounts           `json:"updates"`
-	Samples        uint64                 `json:"samples"`        // training samples processed for committed updates; repeats count
-	Steps          uint64                 `json:"steps,omitzero"` // optimiser steps of the committed updates; only with stop.steps
-	Bytes          ByteCounts             `json:"bytes"`
-	Staleness      StalenessSummary       `json:"staleness"`
-	Bias           Bias                   `json:"bias"`
-	Time           TimeShares             `json:"time"`
-	Feedback       *Feedback              `json:"feedback,omitempty"`     // nil without compression
-	Clipping       *Clipping              `json:"clipping,omitempty"`     // nil unless the aggregation function scales weights
-	DownloadLag    *DownloadLag           `json:"download_lag,omitempty"` // nil if downloads are exact
-	Outer          OuterSteps             `json:"outer"`
-	Theta          []float64              `json:"theta,omitempty"`
-	XStarDistance  *float64               `json:"x_star_distance,omitempty"`
-	Extra          map[string]float64     `json:"extra,omitempty"`
-	Clocks         []Clock                `json:"clocks,omitempty"`  // wall clocks of a cluster's machines, sorted by name and time
-	Workers        []Worker               `json:"workers,omitempty"` // a cluster's workers; see UpdateRow.Worker
-	Nodes          []Node                 `json:"nodes,omitempty"`   // a cluster's nodes, sorted by name
-	Events         []Event                `json:"events,omitempty"`  // in chronological order
-	Build          string                 `json:"build,omitempty"`   // version of the weir binary that wrote the record
+	Name            string                 `json:"name"`
+	Kind            string                 `json:"kind"` // sim, cluster
+	Seed            uint64                 `json:"seed"`
+	Data            string                 `json:"data,omitempty"`      // one-line description of the data set
+	Partition       string                 `json:"partition,omitempty"` // how the data set was divided among the clients
+	Methods         []config.Method        `json:"methods,omitempty"`   // the active parts of the algorithm
+	Choices         []kind.ResolvedSetting `json:"choices,omitempty"`   // what weir derived or guessed, and the methods do not explain
+	IsEmulated      bool                   `json:"emulated,omitzero"`   // a cluster's times come from the config, not from its machines
+	Clients         int                    `json:"clients"`
+	Parameters      int                    `json:"parameters"`
+	Versions        uint64                 `json:"versions"`
+	WallSeconds     float64                `json:"wall_seconds"`
+	VirtualSeconds  float64                `json:"virtual_seconds"`
+	WindowSeconds   float64                `json:"window_seconds,omitzero"` // final commit interval under fedfix
+	Cycles          []float64              `json:"cycles,omitempty"`        // each client's declared round time in seconds, for up to 1000 clients
+	Unfinished      []Unfinished           `json:"unfinished,omitempty"`    // rounds in progress at the end, for up to 1000 clients
+	StoppedBy       string                 `json:"stopped_by"`              // versions, time, target, patience, interrupt, diverged, error
+	Error           string                 `json:"error,omitempty"`
+	Warnings        []string               `json:"warnings,omitempty"`
+	ModelDigest     string                 `json:"model_digest"`
+	CodeDigest      string                 `json:"code_digest,omitempty"` // on a cluster: see problem.Description
+	BestModel       *Kept                  `json:"best_model,omitempty"`  // set if checkpoint.best is configured
+	Privacy         *privacy.Statement     `json:"privacy,omitempty"`     // nil without differential privacy
+	Metrics         map[string]Metric      `json:"metrics"`
+	Classification  *classify.Report       `json:"classification,omitempty"` // the last evaluation of a built-in classifier
+	ByClient        map[string]Spread      `json:"by_client,omitempty"`      // per-client statistics of the last evaluation (evaluate.by: clients)
+	Measures        []string               `json:"measures,omitempty"`       // metrics that a trainer declares, the most important first
+	Sites           []Site                 `json:"sites,omitempty"`          // results by site, on a cluster with clients.own_data
+	ClientNames     []string               `json:"client_names,omitempty"`   // by client: its site or user in the data set
+	Refusals        string                 `json:"refusals,omitempty"`       // the sites that refused the run, and why; added by weir fetch
+	TimeToTarget    *TimeToTarget          `json:"time_to_target,omitempty"`
+	Updates         UpdateCounts           `json:"updates"`
+	Samples         uint64                 `json:"samples"`        // training samples processed for committed updates; repeats count
+	Steps           uint64                 `json:"steps,omitzero"` // optimiser steps of the committed updates; only with stop.steps
+	Bytes           ByteCounts             `json:"bytes"`
+	Staleness       StalenessSummary       `json:"staleness"`
+	Bias            Bias                   `json:"bias"`
+	Time            TimeShares             `json:"time"`
+	Feedback        *Feedback              `json:"feedback,omitempty"`     // nil without compression
+	Clipping        *Clipping              `json:"clipping,omitempty"`     // nil unless the aggregation function scales weights
+	DownloadLag     *DownloadLag           `json:"download_lag,omitempty"` // nil if downloads are exact
+	Outer           OuterSteps             `json:"outer"`
+	Theta           []float64              `json:"theta,omitempty"`
+	XStarDistance   *float64               `json:"x_star_distance,omitempty"`
+	LostRounds      []LostRound            `json:"lost_rounds,omitempty"`      // the newest 1,000
+	DepartedClients []int                  `json:"departed_clients,omitempty"` // at the end: never joined, retired or excluded
+	Extra           map[string]float64     `json:"extra,omitempty"`
+	Clocks          []Clock                `json:"clocks,omitempty"`  // wall clocks of a cluster's machines, sorted by name and time
+	Workers         []Worker               `json:"workers,omitempty"` // a cluster's workers; see UpdateRow.Worker
+	Nodes           []Node                 `json:"nodes,omitempty"`   // a cluster's nodes, sorted by name
+	Events          []Event                `json:"events,omitempty"`  // in chronological order
+	Build           string                 `json:"build,omitempty"`   // version of the weir binary that wrote the record
 }
 
 // DownloadLag says how far the published model, which is the saved one, is behind the server's exact
@@ -157,6 +159,14 @@ type DownloadLag struct {
 	Rounding  float64 `json:"rounding"`  // the error of that rounding
 	Travelled float64 `json:"travelled"` // between the exact model and version 0; an estimate for a large model
 	Fraction  float64 `json:"fraction"`  // Distance / Travelled
+}
+
+// LostRound is a round that was assigned, and ended without an update.
+type LostRound struct {
+	Client int     `json:"client"`
+	Seq    uint64  `json:"seq"`
+	Ended  float64 `json:"ended"`
+	Reason string  `json:"reason"` // absent, excluded or cancelled
 }
 
 // Unfinished is a client's round that was still in progress when the run ended.

@@ -19,7 +19,7 @@ type Absences struct {
 	First, Last uint64            // the first and the last of those versions
 	Flushes     uint64            // versions from a buffer that retired or excluded clients left unfilled
 
-	// Evaluations by the clients of a run that has no Coverage. A full one has MaxEvaluators clients.
+	// Evaluations by the clients of a run without own data. A full one has MaxEvaluators clients.
 	Evaluations, FullEvaluations, MaxEvaluators int
 
 	HasLeftSimulation bool // a run with clients.durations no longer equals its simulation
@@ -108,7 +108,7 @@ func (r *Run[T]) listAbsenceWarnings() (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("%d of %d versions, from version %d to %d, were made without some sites; absent: %s",
 			a.Versions, r.Ledger.Version(), a.First, a.Last, formatClientsAtSites(clients, r.listSites(clients, nil))))
 	}
-	if partial := a.Evaluations - a.FullEvaluations; partial > 0 {
+	if partial := a.Evaluations - a.FullEvaluations; partial > 0 && r.Journal.Coverage.Partial == 0 { // otherwise that has a warning
 		warnings = append(warnings, fmt.Sprintf("%d of %d evaluations lack some clients, so the best and final metrics may not hold "+
 			"for all data; clients.csv lists the clients of each", partial, a.Evaluations))
 	}

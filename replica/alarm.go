@@ -166,18 +166,18 @@ const (
 	forgottenClientWarningPrefix = "the update memory forgot "
 )
 
-// forgottenClientsWarning returns a warning if the update memory has forgotten clients at a version.
-func forgottenClientsWarning(forgotten []uint32, version uint64, earlier []string) string {
-	if len(forgotten) == 0 {
-		return ""
-	}
-	count := 0
-	for _, warning := range earlier {
-		if strings.HasPrefix(warning, forgottenClientWarningPrefix) {
+func countWarnings(all []string, prefix string) (count int) {
+	for _, warning := range all {
+		if strings.HasPrefix(warning, prefix) {
 			count++
 		}
 	}
-	if count >= maxForgottenClientWarnings {
+	return count
+}
+
+// forgottenClientsWarning returns a warning if the update memory has forgotten clients at a version.
+func forgottenClientsWarning(forgotten []uint32, version uint64, earlier []string) string {
+	if len(forgotten) == 0 || countWarnings(earlier, forgottenClientWarningPrefix) >= maxForgottenClientWarnings {
 		return ""
 	}
 	return fmt.Sprintf(forgottenClientWarningPrefix+"%s at version %d, after a long time without an update: "+

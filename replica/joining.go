@@ -4,13 +4,14 @@ import (
 	"math"
 	"slices"
 
+	"weir/internal/semantics"
 	"weir/ledger"
 )
 
 // With clients.maximum, further clients may join a running run. One Register command adds such a client.
 // Until then it has no share, no row in the record, and no part in an evaluation.
 
-// Membership records how the set of a run's clients has changed. It stays empty without clients.maximum.
+// Membership records how the set of a run's clients has changed. JoinedAt stays empty without clients.maximum.
 type Membership struct {
 	JoinedAt  map[uint32]uint64 // by further client: the newest version when it joined
 	Evaluated []bool            // by client: the newest evaluation was meant to cover it
@@ -61,7 +62,7 @@ func (r *Run[T]) MayJoin(client uint32, isExact bool) bool {
 // IsEvaluator reports whether a client's data belongs in the evaluation of a version.
 func (r *Run[T]) IsEvaluator(client uint32, version uint64) bool {
 	if r.config.Clients.Maximum == 0 {
-		return true
+		return !r.Journal.Standings.Retired[client] || !semantics.Has(r.Ledger.Rules(), semantics.CompleteEvaluations)
 	}
 	joinedAt, hasJoined := r.Journal.Membership.JoinedAt[client]
 	isRetired := r.Ledger.Samples(client) == 0 && r.Ledger.Standing(client).Seq > 0
@@ -80,7 +81,7 @@ func (r *Run[T]) listEvaluators(version uint64) []bool {
 // forgetBestIfClientsChange makes the best model and the stop conditions start again if a version is
 // evaluated on other data than the one before.
 func (r *Run[T]) forgetBestIfClientsChange(version uint64) {
-	if r.config.Clients.Maximum == 0 || r.config.Evaluate.By != "clients" {
+	if r.config.Evaluate.By != "clients" || r.config.Clients.Maximum == 0 && !r.tracksCoverage() {
 		return
 	}
 	m, now := &r.Journal.Membership, r.listEvaluators(version)

@@ -63,12 +63,13 @@ type Journal struct {
 	ByClient   map[string]record.Spread // distribution of each metric over the clients, at the newest client evaluation
 	Reported   []string                 // names of the custom metrics that clients have reported with their updates
 	AtFinish   *OpenRows                // nil until a Finish entry has been applied
-	Coverage   Coverage                 // kept only if sites with their own data evaluate
+	Coverage   Coverage                 // kept only if clients evaluate
 	Attendance []Attendance             // per client; kept only with own data
 	Exhausted  Departures
 	Membership Membership
 	Standings  Standings
 	Absences   Absences
+	Lost       LostRounds
 
 	GroupMembers map[uint32]GroupMember // with secure aggregation: the clients that a group's client stands for
 	Private      bool                   // the run has differential privacy: nothing that clients measure is recorded
@@ -393,14 +394,17 @@ func (j *Journal) writeVersionRows(keep int) error {
 }
 
 // recordEvaluation records a version's metrics. Earlier versions stop waiting for their
-// evaluations, which can no longer arrive. With own data, sites marks the clients that should have evaluated.
-func (j *Journal) recordEvaluation(version uint64, metrics problem.Metrics, p *problem.Description, sites []bool) error {
+// evaluations, which can no longer arrive. sites marks the clients that should have evaluated, if that
+// is tracked. Without own data, only a partial evaluation counts its missing clients in its row.
+func (j *Journal) recordEvaluation(version uint64, metrics problem.Metrics, p *problem.Description, sites []bool, hasOwnData bool) error {
 	if metrics == nil {
 		metrics = problem.Metrics{} // nil would mean that the version was not evaluated
 	}
 	row, missing := metrics, 0
 	if sites != nil {
 		missing = j.Coverage.addEvaluation(sites)
+	}
+	if j.Coverage.Missing = missing; hasOwnData || missing > 0 {
 		row = append(slices.Clip(row), problem.Metric{Name: record.MissingClients, Value: float64(missing)})
 	}
 	for _, m := range metrics {

@@ -51,6 +51,8 @@ func NewRun[T vec.Float](c config.Config, ledgerConfig ledger.Config, p *problem
 func (r *Run[T]) Decide(c ledger.Command, update ...[]byte) *ledger.Decision {
 	r.Journal.recordDeparture(&c)
 	r.Journal.Standings.record(&c, r.Ledger)
+	r.Journal.Lost.recordLeave(&c, r.Ledger)
+	r.warnIfResized(&c)
 	if c.Kind == ledger.Flush && c.Seq == r.Ledger.Version()+1 && len(r.Journal.Exhausted) == 0 &&
 		semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
 		r.Journal.Absences.Flushes++
@@ -67,6 +69,9 @@ func (r *Run[T]) Admit(c ledger.Command, frames []compress.Frame) *ledger.Decisi
 // tallyDecision records d's cancelled rounds, and the time to target, in the journal. It returns d.
 func (r *Run[T]) tallyDecision(now int64, d *ledger.Decision) *ledger.Decision {
 	r.Journal.Cancelled += uint64(len(d.Cancel))
+	for _, a := range d.Cancel {
+		r.Journal.Lost.add(a.Client, a.Seq, now, "cancelled")
+	}
 	if d.Stopped == "target" {
 		r.Journal.Target = &record.TimeToTarget{
 			Seconds: toSeconds(now), Versions: r.Ledger.Version(), BytesUp: r.Journal.BytesUp, BytesDown: r.Journal.BytesDown,
@@ -110,10 +115,10 @@ func (r *Run[T]) Version(c *ledger.Commit, wall float64) (record.VersionRow, err
 func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (ledger.Command, error) {
 	r.forgetBestIfClientsChange(version)
 	var sites []bool
-	if r.evaluatesOwnData() {
+	if r.evaluatesOwnData() || r.Journal.Coverage.Pending != nil {
 		sites = r.listEvaluators(version)
 	}
-	if err := r.Journal.recordEvaluation(version, metrics, r.Problem, sites); err != nil {
+	if err := r.Journal.recordEvaluation(version, metrics, r.Problem, sites, r.evaluatesOwnData()); err != nil {
 		return ledger.Command{}, err
 	}
 	if r.Journal.Diverged() != "" {
@@ -137,9 +142,10 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 
 // Validated records each client's validation metrics for a version. Call Evaluated afterwards.
 func (r *Run[T]) Validated(version uint64, all []problem.Own) error {
-	if r.evaluatesOwnData() {
+	if r.tracksCoverage() {
 		r.Journal.Coverage.Pending = all
-	} else if r.config.Clients.Maximum == 0 && semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
+	}
+	if !r.evaluatesOwnData() && r.config.Clients.Maximum == 0 && semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
 		r.Journal.Absences.countEvaluation(len(all))
 	}
 	return r.Journal.recordClientMetrics(version, all, r.Problem)

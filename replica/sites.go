@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"weir/config"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
 )
 
-// Coverage records which clients the evaluations of a run with own data have covered. An evaluation
+// Coverage records which clients the evaluations of a run have covered. An evaluation
 // that lacks a client was measured on other data, so it cannot be compared with the others.
 type Coverage struct {
 	Pending []problem.Own // the clients' results for the evaluation that is about to be recorded
@@ -45,13 +46,33 @@ func (c *Coverage) addEvaluation(isExpected []bool) (missing int) {
 	if c.Total++; missing > 0 {
 		c.Partial++
 	}
-	c.Missing = missing
 	return missing
 }
 
 // evaluatesOwnData reports whether each client evaluates on data that only its site has.
 func (r *Run[T]) evaluatesOwnData() bool {
 	return r.config.Clients.OwnData && r.config.Evaluate.By == "clients"
+}
+
+// tracksCoverage reports whether an evaluation that lacks a client is set apart. The workers of a larger
+// run may omit the list of their clients.
+func (r *Run[T]) tracksCoverage() bool {
+	return r.evaluatesOwnData() || r.config.Clients.Capacity() <= maxSites && semantics.Has(r.Ledger.Rules(), semantics.CompleteEvaluations)
+}
+
+// maxResizeWarnings bounds the warnings of a run whose sites keep collecting data.
+const (
+	maxResizeWarnings   = 5
+	resizeWarningPrefix = "the data has changed: "
+)
+
+// warnIfResized says that a client is about to get the weight of another size.
+func (r *Run[T]) warnIfResized(c *ledger.Command) {
+	if !r.Ledger.IsResized(c) || r.Journal.HidesSizes || countWarnings(r.Journal.Warnings, resizeWarningPrefix) >= maxResizeWarnings {
+		return
+	}
+	r.Journal.Warnings = append(r.Journal.Warnings, fmt.Sprintf(resizeWarningPrefix+"client %d has %d samples in place of %.0f, "+
+		"and is weighted by them after version %d", c.Client, c.Samples, r.Ledger.Samples(c.Client), r.Ledger.Version()))
 }
 
 // Attendance records a client's absences from a run with own data.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -308,7 +309,11 @@ func (s *State[T]) decideAndRecord(e *Effect, c ledger.Command, report *protocol
 	if d := s.failAfterStop(&c); d != nil {
 		return s.recordDecision(e, c, d)
 	}
+	warnings := len(s.Journal.Warnings)
 	d := s.Decide(c, update...)
+	if len(s.Journal.Warnings) > warnings {
+		e.Warning = s.Journal.Warnings[warnings]
+	}
 	if c.Kind == ledger.Admit && report != nil {
 		s.Reported(&c, d, &report.Report)
 		if err := s.recordArrival(&c, d, report, totalBytes(update), protocol.Checksum(update...)); err != nil {
@@ -324,7 +329,7 @@ func (s *State[T]) recordDecision(e *Effect, c ledger.Command, d *ledger.Decisio
 	s.recordAttendance(c)
 	s.recordGroupMember(c)
 	s.recordAbsences(&c, d)
-	e.Warning = s.warnIfSimulationDiffers(&c, d)
+	e.Warning = cmp.Or(s.warnIfSimulationDiffers(&c, d), e.Warning)
 	for _, a := range d.Cancel {
 		s.Clients[a.Client].recordOutcome(protocol.Outcome{Seq: a.Seq, Verdict: ledger.Refused, Reason: ledger.TooOld})
 	}

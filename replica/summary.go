@@ -47,6 +47,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		s.Clocks = append(s.Clocks, record.NewClock(c))
 	}
 	j.Machines.addToSummary(&s)
+	s.LostRounds, s.DepartedClients = slices.Clone(j.Lost), r.listDepartedClients()
 	s.Clipping, s.DownloadLag = r.summariseClipping(), measureLag(j.LagMeter, r.Model)
 	r.summariseClassification(&s)
 	noise, _ := r.Model.NoisePlan() // none without client-level privacy
@@ -82,6 +83,16 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		}
 	}
 	return s
+}
+
+// listDepartedClients returns the clients that have never joined, or were retired or excluded.
+func (r *Run[T]) listDepartedClients() (clients []int) {
+	for id := 0; r.Ledger.Started() && id < r.config.Clients.Count && len(clients) < maxSites; id++ {
+		if s := r.FindStanding(uint32(id)); (s == Expected || s == Retired || s == Excluded) && !r.config.Aggregate.Secure {
+			clients = append(clients, id)
+		}
+	}
+	return clients
 }
 
 // HasEmulatedClients reports whether a client has declared its cycle time, which only a worker that

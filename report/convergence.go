@@ -17,6 +17,10 @@ func DescribeNonConvergence(l *record.Loaded) (fact, next string) {
 		return "", ""
 	}
 	fact = describeFinalResidual(&l.Summary)
+	if users := l.Summary.DepartedClients; len(users) > 0 {
+		return fact + fmt.Sprintf("; user %d takes no part, but its last powers stay in the game and in the residual", users[0]),
+			"start that user's worker, or leave the user out of problem.file"
+	}
 	file, noise := l.Setting("problem.file"), l.Setting("problem.noise")
 	g, err := waterfill.Read(file)
 	if err != nil {

@@ -27,7 +27,7 @@ func SlotCount(vectorBytes int64) int {
 	return slotsPerProcess
 }
 
-// helloTimeout is how long a program may take to send hello. Large libraries load for a minute.
+// helloTimeout is how long a program usually takes at most to send hello. Large libraries load for a minute.
 const helloTimeout = 5 * time.Minute
 
 // processExitGracePeriod is how long a program gets to exit by itself, and again after SIGTERM.
@@ -272,10 +272,22 @@ func (s *session) handshake(in *bufio.Reader) error {
 	return nil
 }
 
+// startHelloTimer limits the time before hello only with problem.timeout: a program may prepare its data
+// for hours, and would begin that again after a restart.
+func (s *session) startHelloTimer() *time.Timer {
+	if timeout := s.pool.config.Timeout; timeout > 0 {
+		return s.startWatchdog(max(helloTimeout, timeout), "has not sent hello for")
+	}
+	return time.AfterFunc(helloTimeout, func() {
+		s.pool.warnOnce("hello", "the trainer has run for %v, and has not yet called weir.serve or weir.join: "+
+			"weir keeps waiting, unless problem.timeout sets a limit", helloTimeout)
+	})
+}
+
 // readHello reads and validates the program's first message.
 func (s *session) readHello(in *bufio.Reader) error {
 	var h helloMessage
-	limit := s.startWatchdog(max(helloTimeout, s.pool.config.Timeout), "has not sent hello for")
+	limit := s.startHelloTimer()
 	err := readMessage(in, &h)
 	stopTimer(limit)
 	switch {

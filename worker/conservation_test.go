@@ -18,6 +18,8 @@ import (
 	"weir/client"
 	"weir/compress"
 	"weir/config"
+	"weir/fleet"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/transport"
@@ -44,6 +46,8 @@ type faultScenario struct {
 	latest  map[uint32][]float64 // by client: what its work under way came to
 	done    map[uint32][]float64 // by client: the sum of all work that reached its file
 	restart int
+
+	attempts map[uint64][][]float64 // by a round's seed: the work of each attempt at it
 }
 
 // chances are how likely a worker is killed at a step.
@@ -71,6 +75,7 @@ func (f *faultScenario) worked(r problem.Round, delta []float64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.latest[uint32(r.Client)] = slices.Clone(delta)
+	f.attempts[r.Seed] = append(f.attempts[r.Seed], f.latest[uint32(r.Client)])
 }
 
 // work hosts clients until the run stops, whatever happens to the worker.
@@ -157,25 +162,27 @@ func (f *faultScenario) live() {
 	workers.Wait()
 }
 
+func (f *faultScenario) addUpdate(sum []float64, mirror *compress.Mirror[float64], update []byte, weight float64) {
+	for len(update) > 0 {
+		frame, rest, err := f.codec.Parse(update)
+		if err != nil {
+			f.t.Fatal(err)
+		}
+		if f.codec.Mirrored() {
+			f.codec.Advance(mirror, sum, weight, frame)
+		} else {
+			f.codec.Add(sum, weight, frame)
+		}
+		update = rest
+	}
+}
+
 // found adds up where a client's work went: what was decoded with a weight, and what its file
 // holds; nil is no file.
 func (f *faultScenario) found(client uint32, s *savedClient[float64]) []float64 {
 	found := make([]float64, f.codec.Dim())
 	mirror := f.codec.NewMirror()
-	add := func(update []byte, weight float64) {
-		for len(update) > 0 {
-			frame, rest, err := f.codec.Parse(update)
-			if err != nil {
-				f.t.Fatal(err)
-			}
-			if f.codec.Mirrored() {
-				f.codec.Advance(mirror, found, weight, frame)
-			} else {
-				f.codec.Add(found, weight, frame)
-			}
-			update = rest
-		}
-	}
+	add := func(update []byte, weight float64) { f.addUpdate(found, mirror, update, weight) }
 	decoded := map[uint64]bool{}
 	for _, a := range f.leader.admits {
 		if a.client != client {
@@ -225,12 +232,32 @@ func (f *faultScenario) state(client uint32, dir string) *savedClient[float64] {
 
 // account compares one client's work with where it went.
 func (f *faultScenario) account(client uint32, dir string) {
+	if !f.codec.Owes() && semantics.Has(f.cfg.Rules(), semantics.VoidRoundsAreDropped) {
+		f.checkOwnWork(client)
+		return
+	}
 	found := f.found(client, f.state(client, dir))
 	norm := math.Sqrt(vec.Norm2(f.done[client]))
 	for j, want := range f.done[client] {
 		if math.Abs(found[j]-want) > 1e-9*norm {
 			f.t.Errorf("client %d did %v in coordinate %d, %v is accounted for", client, want, j, found[j])
 			return
+		}
+	}
+}
+
+// checkOwnWork is the law without error feedback: an update is the work of its own round, and of no other.
+func (f *faultScenario) checkOwnWork(client uint32) {
+	f.found(client, nil) // fails if an update was decoded twice
+	for _, a := range f.leader.admits {
+		if a.client != client {
+			continue
+		}
+		sent := make([]float64, f.codec.Dim())
+		f.addUpdate(sent, nil, a.update, 1)
+		isSent := func(work []float64) bool { return slices.Equal(work, sent) }
+		if !slices.ContainsFunc(f.attempts[fleet.Round(f.cfg.Seed, client, a.seq)], isSent) {
+			f.t.Errorf("client %d: update %d is not the work of its round", client, a.seq)
 		}
 	}
 }
@@ -261,15 +288,19 @@ func TestNothingIsLostAndNothingTwice(t *testing.T) {
 			t.Run(fmt.Sprintf("%s pipeline %d", name, pipeline), func(t *testing.T) {
 				t.Parallel() // it mostly waits for the disk
 				for seed := range *lives {
-					conservesEventfully(t, seed, rule, pipeline, 20)
+					conservesEventfully(t, seed, rule, pipeline, 20, ledger.NewestRules)
 				}
 			})
 		}
 	}
+	t.Run("none under rules 7", func(t *testing.T) { // such a run carries a refused update into the next
+		t.Parallel()
+		conservesEventfully(t, 0, rules["none"], 0, 20, ledger.RulesV7)
+	})
 	for _, name := range []string{"none", "econtrol"} {
 		t.Run(name+" in several frames", func(t *testing.T) {
 			t.Parallel()
-			conservesEventfully(t, 2, rules[name], 1, 70_000)
+			conservesEventfully(t, 2, rules[name], 1, 70_000, ledger.NewestRules)
 		})
 	}
 }
@@ -278,10 +309,10 @@ var lives = flag.Uint64("lives", 2, "lives of a worker under each rule, half of 
 
 // conservesEventfully checks lives until one has had enough commits and faults. Their numbers
 // depend on the order of goroutines too; the law must hold in every scenario.
-func conservesEventfully(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int) {
+func conservesEventfully(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int, version ledger.Rules) {
 	for range 5 {
 		var eventful bool
-		synctest.Test(t, func(t *testing.T) { eventful = conserves(t, seed, rule, pipeline, dim) })
+		synctest.Test(t, func(t *testing.T) { eventful = conserves(newFaultScenario(t, seed, rule, pipeline, dim, version)) })
 		if eventful {
 			return
 		}
@@ -289,8 +320,7 @@ func conservesEventfully(t *testing.T, seed uint64, rule func(*compress.Config),
 	t.Errorf("seed %d: too little went wrong or right in five lives", seed)
 }
 
-func conserves(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int) (eventful bool) {
-	f := newFaultScenario(t, seed, rule, pipeline, dim)
+func conserves(f *faultScenario) (eventful bool) {
 	defer f.leader.close()
 	f.live()
 	f.leader.do(func() {
@@ -298,7 +328,7 @@ func conserves(t *testing.T, seed uint64, rule func(*compress.Config), pipeline,
 			f.account(uint32(client), f.dirs[name])
 		}
 		n := f.leader.counts
-		t.Logf("seed %d: %+v, %d leaders, killed %v, %d restarts", seed, n, f.leader.term, f.died, f.restart)
+		f.t.Logf("seed %d: %+v, %d leaders, killed %v, %d restarts", f.seed, n, f.leader.term, f.died, f.restart)
 		eventful = n.committed >= 10 && n.refused > 0 && n.void > 0 && f.restart >= 5 &&
 			(n.late > 0 || !aggregate.Rounds(f.cfg.Aggregate.Policy))
 	})
@@ -307,7 +337,7 @@ func conserves(t *testing.T, seed uint64, rule func(*compress.Config), pipeline,
 
 // newFaultScenario is a run that workers may join, with a leader that damages updates and has
 // little patience.
-func newFaultScenario(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int) *faultScenario {
+func newFaultScenario(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int, version ledger.Rules) *faultScenario {
 	cfg := testConfig(t, func(c *config.Config) {
 		rule(&c.Compress)
 		c.Local.Pipeline = pipeline
@@ -317,7 +347,7 @@ func newFaultScenario(t *testing.T, seed uint64, rule func(*compress.Config), pi
 		if seed%2 == 1 {
 			c.Aggregate.Policy = aggregate.FedAvg{Deadline: config.Duration(time.Second)}
 		}
-	})
+	}).UnderRules(version)
 	codec, err := compress.NewCodec[float64](cfg.Compress, dim, cfg.Seed)
 	if err != nil {
 		t.Fatal(err)
@@ -327,7 +357,7 @@ func newFaultScenario(t *testing.T, seed uint64, rule func(*compress.Config), pi
 	f := &faultScenario{
 		t: t, cfg: cfg, seed: seed, network: network, codec: codec, mortal: true,
 		dirs: map[string]string{"a": t.TempDir(), "b": t.TempDir()}, steps: map[string]uint64{}, died: map[crashPoint]int{},
-		latest: map[uint32][]float64{}, done: map[uint32][]float64{},
+		latest: map[uint32][]float64{}, done: map[uint32][]float64{}, attempts: map[uint64][][]float64{},
 	}
 	for i := range cfg.Clients.Count {
 		f.done[uint32(i)] = make([]float64, dim)

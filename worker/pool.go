@@ -83,6 +83,7 @@ type trainingPool[T vec.Float] struct {
 	shouldCrash   func(crashPoint, uint32) bool
 
 	hasLargeDenseUpdates bool
+	disk                 diskHealth
 
 	vectors           *vectorPool[T]
 	spareFrameBuffers chan []byte // see takeFrameBuffer
@@ -218,6 +219,7 @@ func (p *trainingPool[T]) encodeUpdate(
 func (p *trainingPool[T]) saveWithRetry(ctx context.Context, client uint32, s *savedClient[T]) error {
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
 		err := s.save(p.dir, p.configYAML, client)
+		p.disk.recordWrite(err)
 		if err == nil {
 			return nil
 		}

@@ -56,7 +56,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 		Clock: w.heartbeats.clockSample, Leaving: leaving, Problem: w.identity.problemDigest, OwnSizes: w.identity.reportsOwnDatasetSizes,
 		From: w.heartbeats.nextClientID, Step: w.fastestStepNanos(),
 		Rules: ledger.NewestRules, LacksFinalModel: w.lacksFinalModel(), Group: w.describeGroupMember(),
-		IsNew: !w.heartbeats.hasClientStates, IsDraining: w.drain.isActive(),
+		IsNew: !w.heartbeats.hasClientStates, IsDraining: w.drain.isActive(), DiskError: w.pool.disk.readError(),
 	}
 	if w.joinedAt.IsZero() {
 		hello.Config, hello.Build = w.identity.configDigest, build.Version()
@@ -158,6 +158,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	}
 	for _, c := range w.clients {
 		c.Debts = !semantics.Has(g.answer.Rules, semantics.RefusalsAreDropped)
+		c.DropsRefusals = semantics.Has(g.answer.Rules, semantics.VoidRoundsAreDropped)
 		c.Paced = client.IsPaced(g.answer.Rules, w.Run.Aggregate.Policy, c.Pipeline, w.requiresExactBaseVersion)
 	}
 	w.emulator.runFastestStepNanos = g.answer.Step

@@ -13,7 +13,7 @@ const maxPendingEvents = 100
 // workerOfLocked returns the worker that an alarm concerns, or "" if there is none or it is unknown.
 func (a *Board) workerOfLocked(key alarmKey) string {
 	switch key.kind {
-	case web.HungClient, web.SlowClient, web.SlowLink, web.LateClient:
+	case web.HungClient, web.WorkerDisk, web.SlowClient, web.SlowLink, web.LateClient:
 		if stats := a.clients[key.client]; stats != nil {
 			return stats.worker
 		}

@@ -21,6 +21,10 @@ type roundStats struct {
 	completedRounds  uint32        // number of completed rounds
 	meanRoundSeconds float32       // exponential moving average of the round duration
 	maxRoundSeconds  float32       // maximum round duration, decaying towards the mean
+
+	wasOverdue      bool          // the newest round has raised an alarm
+	overdueStreak   uint8         // consecutive rounds that have
+	shortestOverdue time.Duration // of those rounds
 }
 
 // A round is overdue after a multiple of the client's longest round, but not before a minimum time.
@@ -32,6 +36,23 @@ const (
 	warmupRoundTimeoutMultiplier  = 10
 	minOverdueWarmupRoundDuration = 30 * time.Second
 )
+
+// overdueRoundsForNewSpeed is how many overdue rounds in a row show that a client has become slower.
+// Fewer are hangs: as the usual duration, a night's hang would mute the alarm for days.
+const overdueRoundsForNewSpeed = 3
+
+// endRound reports whether a round counts as a usual one, and with which duration.
+func (r *roundStats) endRound(duration time.Duration) (usual time.Duration, counts bool) {
+	if !r.wasOverdue {
+		r.overdueStreak = 0
+		return duration, true
+	}
+	if r.wasOverdue = false; r.overdueStreak == 0 || duration < r.shortestOverdue {
+		r.shortestOverdue = duration
+	}
+	r.overdueStreak = (r.overdueStreak + 1) % overdueRoundsForNewSpeed
+	return r.shortestOverdue, r.overdueStreak == 0
+}
 
 func (r *roundStats) recordRound(duration time.Duration) {
 	took := float32(duration.Seconds())
@@ -46,7 +67,10 @@ func (r *roundStats) recordRound(duration time.Duration) {
 // for comparison. The argument last is the duration of the client's last round according to the
 // log, and others is the longest round of any client.
 func (r *roundStats) overdueThreshold(last, others time.Duration) time.Duration {
-	reference := max(time.Duration(float64(r.maxRoundSeconds)*1e9), last)
+	reference := time.Duration(float64(r.maxRoundSeconds) * 1e9)
+	if r.overdueStreak == 0 { // otherwise the last round was a hang
+		reference = max(reference, last)
+	}
 	switch {
 	case r.completedRounds >= warmupRounds:
 		return max(minOverdueRoundDuration, overdueRoundTimeMultiplier*reference)
@@ -63,7 +87,7 @@ func (a *Board) RecordRoundStart(id uint32, seq uint64, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if r := &a.clientStatsLocked(id).roundStats; r.currentRoundSeq != seq {
-		r.currentRoundSeq, r.assignedAt = seq, now
+		r.currentRoundSeq, r.assignedAt, r.wasOverdue = seq, now, false
 	}
 }
 
@@ -82,8 +106,10 @@ func (a *Board) RecordRoundEnd(id uint32, seq uint64, now time.Duration) {
 	if r.currentRoundSeq != seq { // the round started under an earlier leader
 		return
 	}
-	r.recordRound(now - r.assignedAt)
-	a.longestRound = max(a.longestRound, now-r.assignedAt)
+	if usual, counts := r.endRound(now - r.assignedAt); counts {
+		r.recordRound(usual)
+		a.longestRound = max(a.longestRound, usual)
+	}
 }
 
 // RecordCommit records that a version was committed, so the run is not stalled.
@@ -118,13 +144,16 @@ type OpenRound struct {
 	Works   bool          // the client has downloaded its base model and is training
 	Last    time.Duration // duration of the client's last round according to the log; 0 if unknown
 	Waiting int           // updates that are already waiting in the open window
+
+	DiskError string // why the worker cannot write its clients' states, or ""
 }
 
-// ClearHungAlarm clears the hung-client alarm for a client.
+// ClearHungAlarm clears the alarms about a client's open round.
 func (a *Board) ClearHungAlarm(id uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.setAlarmLocked(alarmKey{web.HungClient, id}, false, "")
+	a.setAlarmLocked(alarmKey{web.WorkerDisk, id}, false, "")
 	delete(a.blockingClients, id)
 }
 
@@ -136,11 +165,14 @@ func (a *Board) CheckOpenRound(o OpenRound, now time.Duration) {
 	r, key := &a.clientStatsLocked(o.Client).roundStats, alarmKey{web.HungClient, o.Client}
 	a.clients[o.Client].worker = o.Worker
 	limit, elapsed := r.overdueThreshold(o.Last, a.longestRound), now-r.assignedAt
+	a.setAlarmLocked(alarmKey{web.WorkerDisk, o.Client}, o.DiskError != "",
+		"%s cannot write to its disk (%s), so its updates wait: make room in its folder, or repair the disk", o.Worker, o.DiskError)
 	if limit == 0 || elapsed < limit {
 		a.setAlarmLocked(key, false, "")
 		delete(a.blockingClients, o.Client)
 		return
 	}
+	r.wasOverdue = true
 	who := fmt.Sprintf("client %d on %s", o.Client, o.Worker)
 	text := who + " has been training for " + elapsed.Round(time.Second).String()
 	next := "check the machine of " + o.Worker
@@ -164,6 +196,7 @@ func (a *Board) CheckOpenRound(o OpenRound, now time.Duration) {
 		text += fmt.Sprintf("; %d other clients are waiting for it", o.Waiting)
 		a.blockingClients[o.Client] = who
 	}
-	a.setAlarmLocked(key, true, "%s: %s", text, next)
-	a.active[key] = normaliseSpaces(text + ": " + next)
+	if a.setAlarmLocked(key, o.DiskError == "", "%s: %s", text, next); o.DiskError == "" {
+		a.active[key] = normaliseSpaces(text + ": " + next)
+	}
 }

@@ -90,6 +90,7 @@ var metrics = []metric{
 	labelledGauge("alarms", "Number of active alarms of each kind.", func(m *MetricValues, set emitFunc) {
 		for _, kind := range []string{
 			HungClient, SlowClient, SlowLink, SlowDisk, LateClient, IdleClient, FailingClient, LargeUpdates, StaleUpdates, AccuracyDrop,
+			WorkerDisk,
 			FullDisk, ExpiringKeys, RepeatedElections, LaggingNode,
 		} {
 			set(float64(m.Alarms[kind]), kind)

@@ -97,6 +97,7 @@ type Alarm struct {
 // The kinds of alarms, documented in docs/cluster.md#alarms.
 const (
 	HungClient        = "hung client"
+	WorkerDisk        = "worker disk"
 	SlowClient        = "slow client"
 	SlowLink          = "slow link"
 	SlowDisk          = "slow disk"

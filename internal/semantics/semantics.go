@@ -186,4 +186,10 @@ const (
 	CrashLoopsEnd Behaviour = Release070
 	// ExtendedScripts readmits the finished scripts when a cluster's run that they have ended resumes.
 	ExtendedScripts Behaviour = Release070
+	// VoidRoundsAreDropped keeps a worker's refused update out of its next one, unless it has error feedback.
+	VoidRoundsAreDropped Behaviour = Release070
+	// ChangingSizes lets a client that registers again state another size of its data.
+	ChangingSizes Behaviour = Release070
+	// CompleteEvaluations lets only an evaluation by all clients stop the run, whether or not they have their own data.
+	CompleteEvaluations Behaviour = Release070
 )

@@ -1,11 +1,11 @@
 """Compares configs/fine-tune.yaml with FedAvg and with the fastest machine alone.
 
-    python scripts/methodbench/fine_tune.py DATA [MACHINES ...] [--candidates]
+    python scripts/methodbench/fine_tune.py DATA [MACHINES ...]
 
 An ordinary script, with AdamW, warm-up and cosine decay, fine-tunes three tiny pretrained models on
 IID shards. A link carries an int8 model in the time of ten steps of the median machine. Each arm's
-learning rate is chosen on validation data, with another seed than those of the tables. DATA has the
-data sets shakespeare and fashion-mnist. It needs torch and PyYAML.
+learning rate is chosen on validation data and the unequal machines, with another seed than those of
+the table. DATA has the data sets shakespeare and fashion-mnist. It needs torch and PyYAML.
 """
 
 import argparse
@@ -33,7 +33,7 @@ from simulation import (
 import weir
 
 BUDGET, USUAL_STEPS, FIRST_RATE = 1600, 10, 0.008
-TUNING_SEED, TEST_SEEDS = 100, (1, 2, 3)
+TUNING_SEED, TEST_SEEDS = 100, (1, 2)
 SHIPPED = read_methods("fine-tune")
 BASELINE: Config = FEDAVG | {"local": {"steps": USUAL_STEPS}}
 CANDIDATES: dict[str, Config] = {
@@ -61,6 +61,7 @@ MACHINES = {
     "eight-unequal": Machines((1, 2, 4, 8) * 2),
     "eight-equal": Machines((1,) * 8),
 }
+CHOICE_MACHINES = "unequal", "jitter", "outage"  # on which the candidates run too
 
 
 @dataclass(frozen=True)
@@ -132,34 +133,31 @@ def tune_rate(run: Run) -> float:
     return lr
 
 
-def measure_task(data: str, names: list[str], has_candidates: bool, task: str) -> list[str]:
-    """Returns the rows of one task. Jitter and an outage keep the rate of the same speeds."""
-    rates: dict[tuple[object, ...], float] = {}
-    rows = []
+def measure_task(data: str, names: list[str], task: str) -> None:
+    """Prints the rows of one task."""
+    rates: dict[str, float] = {}
 
     def measure_arm(arm: str, run: Run) -> list[Outcome]:
-        key = arm, run.methods and run.machines.step_seconds
-        if key not in rates:
-            rates[key] = tune_rate(run)
-        return [measure_run(replace(run, lr=rates[key], seed=seed)) for seed in TEST_SEEDS]
+        if arm not in rates:
+            rates[arm] = tune_rate(replace(run, machines=MACHINES["unequal"], steps=BUDGET))
+        return [measure_run(replace(run, lr=rates[arm], seed=seed)) for seed in TEST_SEEDS]
 
     for name in names:
         run = Run(data, task, MACHINES[name], BASELINE)
         arms = {"int8 FedAvg": measure_arm("FedAvg", run)}
-        for arm, methods in ({"fine-tune.yaml": SHIPPED} | CANDIDATES).items():
-            if methods is SHIPPED or has_candidates:
+        if name in CHOICE_MACHINES:
+            for arm, methods in CANDIDATES.items():
                 arms[arm] = measure_arm(arm, replace(run, methods=methods))
-                twice = replace(run, methods=methods, steps=2 * BUDGET)
-                arms[f"{arm}, twice the steps"] = measure_arm(arm, twice)
-        arms["alone"] = measure_arm("alone", replace(run, methods=None))
-        seconds = round(mean(o.seconds for o in arms["fine-tune.yaml, twice the steps"]))
-        in_time = replace(run, methods=None, steps=seconds)
-        arms["alone, in the time of twice the steps"] = measure_arm("alone", in_time)
+        run = replace(run, methods=SHIPPED)
+        arms["fine-tune.yaml"] = measure_arm("shipped", run)
+        if not run.machines.jitter and not run.machines.outage:
+            twice = measure_arm("shipped", replace(run, steps=2 * BUDGET))
+            arms["fine-tune.yaml, twice the steps"] = twice
+            alone = replace(run, methods=None, steps=round(mean(o.seconds for o in twice)))
+            arms["the fastest machine alone, in that time"] = measure_arm("alone", alone)
         for arm, outcomes in arms.items():
-            rows.append(
-                f"| {name} | {task} | {arm} | {format_cells(outcomes, arms['int8 FedAvg'])} |"
-            )
-    return rows
+            cells = format_cells(outcomes, arms["int8 FedAvg"])
+            print(f"| {name} | {task} | {arm} | {cells} |", flush=True)
 
 
 def format_cells(outcomes: list[Outcome], baseline: list[Outcome]) -> str:
@@ -178,16 +176,14 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("data", type=os.path.abspath)
     parser.add_argument("machines", nargs="*", default=list(MACHINES), help=", ".join(MACHINES))
-    parser.add_argument("--candidates", action="store_true", help=f"add {' and '.join(CANDIDATES)}")
     args = parser.parse_args()
     if unknown := set(args.machines) - set(MACHINES):
         parser.error(f"no machines are called {min(unknown)}; they are {', '.join(MACHINES)}")
     os.environ["GOMAXPROCS"] = "1"  # every core has a run of its own
-    print("| machines | model | | loss | fall of the loss | time | bytes |\n" + "|---" * 7 + "|")
-    measure = functools.partial(measure_task, args.data, args.machines, args.candidates)
+    print("| machines | model | | loss | fall of the loss | time | bytes |\n" + "|---" * 7 + "|", flush=True)
+    measure = functools.partial(measure_task, args.data, args.machines)
     with ProcessPoolExecutor() as pool:
-        for rows in pool.map(measure, reversed(TASKS)):  # the slowest first
-            print(*rows, sep="\n", flush=True)
+        list(pool.map(measure, reversed(TASKS)))  # the slowest first
 
 
 if __name__ == "__main__":
