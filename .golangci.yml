@@ -40,6 +40,7 @@ linters:
             - "**/internal/json/*.go"
             - "**/internal/classify/*.go"
             - "**/internal/prefetch/*.go"
+            - "**/internal/ending/*.go"
             - "**/internal/semantics/*.go"
             - "**/internal/updatememory/*.go"
             - "**/internal/wire/*.go"

@@ -19,6 +19,7 @@ import (
 	"weir/coordinator"
 	"weir/coordinator/quorum"
 	"weir/internal/build"
+	"weir/internal/ending"
 	"weir/keys"
 	"weir/record"
 	"weir/transport"
@@ -94,7 +95,7 @@ func (c *coordinatorCmd) reportEnd(ctx context.Context, err error) error {
 
 // checkRunResult returns an error if a finished run has failed or diverged.
 func checkRunResult(s record.Summary) error {
-	if s.StoppedBy == "error" || s.StoppedBy == "diverged" {
+	if ending.Reason(s.StoppedBy).HasFailed() {
 		return fmt.Errorf("%w: %s", worker.ErrRunFailed, cmp.Or(s.Error, s.StoppedBy))
 	}
 	return nil

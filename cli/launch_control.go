@@ -12,6 +12,7 @@ import (
 	"weir/cli/internal/launch"
 	"weir/cli/internal/runfolder"
 	"weir/coordinator/web"
+	"weir/internal/ending"
 	"weir/internal/words"
 	"weir/record"
 )
@@ -202,7 +203,7 @@ func printStartNote(term console.Terminal, l *launch.Launch) {
 	}
 }
 
-func hasEnded(s record.Summary) bool { return s.StoppedBy != "killed" && s.StoppedBy != "interrupt" }
+func hasEnded(s record.Summary) bool { return ending.Reason(s.StoppedBy).IsFinal() }
 
 type launchWaitCmd struct{ launchFetchCmd }
 

@@ -13,6 +13,7 @@ import (
 	"weir/cli/internal/launch"
 	"weir/cli/internal/runfolder"
 	"weir/config"
+	"weir/internal/ending"
 	"weir/internal/words"
 	"weir/record"
 )
@@ -104,8 +105,8 @@ func fetchBeforeUpdate(ctx context.Context, term console.Terminal, l *launch.Lau
 		return "", err
 	}
 	switch s, isComplete, _ := record.ReadSummary(results); {
-	case !isComplete || !hasEnded(s) || s.StoppedBy == "error":
-	case s.StoppedBy == "diverged":
+	case !isComplete || !hasEnded(s) || s.StoppedBy == ending.Error:
+	case s.StoppedBy == ending.Diverged:
 		return "", console.Usagef("%s has ended (%s): %s", l.Name, s.StoppedBy, adviseAfterDivergence(results, s))
 	case !config.IsStopCondition(s.StoppedBy):
 		return "", console.Usagef("%s has ended (%s): %s", l.Name, s.StoppedBy,
@@ -130,7 +131,7 @@ func adviseAfterDivergence(results string, s record.Summary) string {
 func adviseAfterFailedLaunch(l *launch.Launch) string {
 	results := l.ReadResults().Dir
 	switch s, _, err := record.ReadSummary(results); {
-	case results == "" || err != nil || s.StoppedBy != "error":
+	case results == "" || err != nil || s.StoppedBy != ending.Error:
 	case l.Format > 1:
 		return "correct the program, and continue the run with " + l.FormatCommand("update")
 	case s.Versions > 0:

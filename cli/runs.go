@@ -16,6 +16,7 @@ import (
 	"weir/cli/internal/remote"
 	"weir/cli/internal/runfolder"
 	"weir/internal/dirlock"
+	"weir/internal/ending"
 	"weir/record"
 	"weir/service"
 )
@@ -159,7 +160,7 @@ func readRunListing(dir string) (runListing, error) {
 		r.Metric, r.Best, r.Final = names[0], s.Metrics[names[0]].Best, s.Metrics[names[0]].Final
 		r.Proof, r.Unsettled = s.Proof(), s.Unsettled()
 	}
-	if err != nil || ended && s.StoppedBy != "interrupt" {
+	if err != nil || ended && s.StoppedBy != ending.Interrupt {
 		return r, err
 	}
 	if free, err := dirlock.IsUnlocked(dir); err != nil {

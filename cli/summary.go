@@ -19,6 +19,7 @@ import (
 	"weir/cli/internal/flower"
 	"weir/cli/internal/runfolder"
 	"weir/config"
+	"weir/internal/ending"
 	"weir/internal/words"
 	"weir/problem"
 	"weir/problem/program"
@@ -184,7 +185,7 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 		fmt.Fprintf(out, "%s %s\n", s.Name, fact)
 	}
 	// A diverged, failed or interrupted run prints its own next step. A run of sites cannot be repeated here.
-	if s.StoppedBy != "diverged" && s.StoppedBy != "interrupt" && s.StoppedBy != "error" && len(s.Sites) == 0 {
+	if s.StoppedBy != ending.Diverged && s.StoppedBy != ending.Interrupt && s.StoppedBy != ending.Error && len(s.Sites) == 0 {
 		fmt.Fprintln(out, "next: "+cmp.Or(next, suggestFlowerNextCommand(j), suggestNextCommand(j)))
 	}
 	return nil

@@ -20,6 +20,7 @@ import (
 	"weir/internal/agreement"
 	"weir/internal/atomicfile"
 	"weir/internal/dirlock"
+	"weir/internal/ending"
 	"weir/internal/semantics"
 	"weir/internal/sourcecode"
 	"weir/problem/learn/dataset"
@@ -147,7 +148,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	}
 	if summary := loaded.Summary; checkRunResult(summary) != nil {
 		fmt.Fprintf(term.Err, "weir: %s%sits record is in %s\n", summary.Error, errorHintSeparator(summary.Error), r.dir)
-		if summary.StoppedBy == "error" && semantics.Has(r.cfg.Rules(), semantics.ResumedFailures) {
+		if summary.StoppedBy == ending.Error && semantics.Has(r.cfg.Rules(), semantics.ResumedFailures) {
 			fmt.Fprintf(term.Err, "  correct the program, and go on with: weir up --resume %s%s\n", display.ShellQuote(r.dir), c.formatDataFlag())
 		}
 		return errAlreadyReported
@@ -292,7 +293,7 @@ func (r *clusterRun) reopen() (err error) {
 	}
 	by, err := record.StoppedBy(r.dir)
 	s, _, _ := record.ReadSummary(r.dir) // StoppedBy has already returned any error
-	r.hasFailed = s.StoppedBy == "error"
+	r.hasFailed = s.StoppedBy == ending.Error
 	r.alreadyFinished = by != "" || r.hasFailed
 	stored, _ := config.ReadFile(filepath.Join(r.dir, record.ConfigFile)) // openRun has read it
 	switch {

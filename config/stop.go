@@ -3,6 +3,8 @@ package config
 import (
 	"slices"
 	"strings"
+
+	"weir/internal/ending"
 )
 
 // StopOf returns the stop conditions of a resolved config, such as the one in a run's log.
@@ -24,6 +26,4 @@ func DifferencesExceptStop(run, own []byte) []string {
 func (c Config) MaxUpdates() uint64 { return uint64(c.Stop.Rounds) * uint64(c.CountContributors()) }
 
 // IsStopCondition reports whether a run's stop reason is the name of a key in the section stop.
-func IsStopCondition(reason string) bool {
-	return slices.Contains([]string{"versions", "rounds", "steps", "time", "target", "patience"}, reason)
-}
+func IsStopCondition(reason string) bool { return ending.Reason(reason).IsStopCondition() }

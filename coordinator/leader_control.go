@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
+	"weir/internal/ending"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
@@ -44,7 +45,7 @@ func (l *leader[T]) executeControl(ctx context.Context, c protocol.Control) erro
 	case c.Stop != "":
 		l.n.log.Info("operator requested a stop", zap.String("why", c.Stop))
 		l.runOnLoop(ctx, func() {
-			if err := l.proposeCommand(ctx, ledger.Command{Kind: ledger.Stop, Time: l.nextTimestamp(), Why: c.Stop}); err != nil {
+			if err := l.proposeCommand(ctx, ledger.Command{Kind: ledger.Stop, Time: l.nextTimestamp(), Why: ending.QuoteOperator(c.Stop)}); err != nil {
 				l.endTerm(err)
 			}
 		})

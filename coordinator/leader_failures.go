@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/internal/ending"
 	"weir/internal/roster"
 	"weir/ledger"
 	"weir/protocol"
@@ -43,7 +44,7 @@ func (l *leader[T]) recordRoundResult(c *ledger.Command) {
 			return
 		}
 	}
-	l.failures.stopReason = "diverged"
+	l.failures.stopReason = ending.Diverged
 	if c.Why != "" {
 		l.failures.stopReason = replica.Failure(fmt.Sprintf("every client fails; client %d, round %d: %s", c.Client, c.Seq, c.Why))
 	}

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/coordinator/alarms"
+	"weir/internal/ending"
 	"weir/internal/roster"
 	"weir/internal/words"
 	"weir/ledger"
@@ -310,7 +311,7 @@ func (t *groupTable[T]) stopIfAllGroupsFail(c *ledger.Command) {
 	if failing < t.cfg.Run.Aggregate.Groups || t.failures.stopProposed {
 		return
 	}
-	t.failures.stopReason = "diverged"
+	t.failures.stopReason = ending.Diverged
 	if c.Why != "" {
 		t.failures.stopReason = replica.Failure(fmt.Sprintf("every group fails; round %d: %s", c.Seq, c.Why))
 	}

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"weir/internal/ending"
 	"weir/ledger"
 	"weir/replica"
 	"weir/vec"
@@ -35,7 +36,7 @@ func (e *evaluationQueue[T]) enqueueIfDueLocked(s *replica.State[T]) {
 	row := s.Journal.Newest()
 	why := s.Ledger.Stopped()
 	stopped := why != ""
-	if row != nil && (why == "diverged" || replica.Failed(why) != "") {
+	if row != nil && (why == ending.Diverged || replica.Failed(why) != "") {
 		e.lastEvaluatedVersion = max(e.lastEvaluatedVersion, int64(row.Version)) // a diverged or failed run cannot be evaluated
 		return
 	}

@@ -7,9 +7,6 @@ import (
 	"weir/problem"
 )
 
-// StoppedBySteps is the stop reason of a run that has spent Bounds.Steps.
-const StoppedBySteps = "steps"
-
 // stepBudget counts the optimiser steps in the model, and tells each round where it stands among them:
 // docs/local-training.md#one-budget-for-the-run. A round that is lost, late or refused spends nothing.
 type stepBudget struct {

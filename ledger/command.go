@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"weir/internal/ending"
 	"weir/internal/wire"
 )
 
@@ -27,9 +28,9 @@ const (
 
 // The stop reasons of a run in which no client can train any more.
 const (
-	StoppedByBudget  = "budget"   // the clients have used their privacy budgets
-	StoppedByScripts = "finished" // their programs have reached their last steps
-	StoppedByClients = "clients"  // too few are left for a buffer that must not shrink, or for aggregate.separation
+	StoppedByBudget  = ending.PrivacyBudget // the clients have used their privacy budgets
+	StoppedByScripts = ending.Scripts       // their programs have reached their last steps
+	StoppedByClients = ending.Clients       // too few are left for a buffer that must not shrink, or for aggregate.separation
 )
 
 // The reasons of a Leave; a lost client has none. The ledger treats all alike.

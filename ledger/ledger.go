@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"weir/aggregate"
+	"weir/internal/ending"
 	"weir/internal/semantics"
 	"weir/internal/updatememory"
 	"weir/selection"
@@ -78,7 +79,7 @@ type Ledger struct {
 }
 
 // StoppedAfterEvaluation is the stop reason of a run with Bounds.AtStart.
-const StoppedAfterEvaluation = "evaluation"
+const StoppedAfterEvaluation = ending.Evaluation
 
 // Counts counts updates by verdict.
 type Counts struct{ Admitted, Committed, Late, Duplicate, Refused uint64 }
@@ -207,7 +208,7 @@ func (l *Ledger) checkStopTarget(d *Decision, value float64) {
 	}
 	mean := sum / float64(target.Mean)
 	if len(l.recentTargetMetrics) == target.Mean && (target.Smaller && mean <= target.Value || !target.Smaller && mean >= target.Value) {
-		l.stop(d, "target")
+		l.stop(d, ending.Target)
 	}
 }
 

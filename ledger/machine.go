@@ -8,6 +8,7 @@ import (
 
 	"weir/aggregate"
 	"weir/compress"
+	"weir/internal/ending"
 	"weir/internal/wire"
 	"weir/outer"
 	"weir/vec"
@@ -130,7 +131,7 @@ func (m *Machine[T]) reportStepToLedger(d *Decision) {
 	}
 	m.Ledger.memory.Observe((*memoryProbe[T])(m.Model))
 	if m.Model.diverged {
-		m.Ledger.stop(d, "diverged")
+		m.Ledger.stop(d, ending.Diverged)
 	}
 }
 

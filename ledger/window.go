@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"weir/aggregate"
+	"weir/internal/ending"
 	"weir/staleness"
 )
 
@@ -133,7 +134,7 @@ func (l *Ledger) tick(d *Decision, now int64) {
 		l.reestimateCommitPeriod(now)
 	}
 	if l.config.Stop.Time > 0 && now >= l.config.Stop.Time {
-		l.stop(d, "time")
+		l.stop(d, ending.Time)
 	}
 }
 
@@ -186,15 +187,15 @@ func (l *Ledger) commitWindow(d *Decision, now int64) {
 		l.windowTotalSamples = 0
 	}
 	if bound := l.config.Stop.Versions; bound > 0 && l.version >= bound {
-		l.stop(d, "versions")
+		l.stop(d, ending.Versions)
 	}
 	if bound := l.config.Stop.Updates; bound > 0 && l.verdictCounts.Committed >= bound {
-		l.stop(d, "rounds")
+		l.stop(d, ending.Rounds)
 	}
 	if l.budget != nil {
 		l.budget.recordCommit(l.lastCommit.Updates)
 		if l.budget.spent >= l.config.Stop.Steps {
-			l.stop(d, StoppedBySteps)
+			l.stop(d, ending.Steps)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"weir/config"
+	"weir/internal/ending"
 	"weir/problem/program"
 	"weir/record"
 	"weir/report"
@@ -118,7 +119,7 @@ func (r *runResult) costToTarget(t report.Target, value func(*record.TimeToTarge
 	switch c := r.trackTarget(t); {
 	case c.Reached != nil:
 		return value(&c.Missed), value(c.Reached)
-	case math.IsNaN(c.Last) && r.summary.StoppedBy != "diverged":
+	case math.IsNaN(c.Last) && r.summary.StoppedBy != ending.Diverged:
 		return c.Last, c.Last
 	}
 	return math.Inf(1), math.Inf(1)

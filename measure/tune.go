@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"weir/config"
+	"weir/internal/ending"
 	"weir/record"
 	"weir/report"
 )
@@ -129,7 +130,7 @@ func (r *runResult) computeScore(t report.Target, fullRunSeconds float64) candid
 	if at := r.trackTarget(t).Reached; at != nil {
 		s.secondsToTarget = at.Seconds
 	}
-	if r.summary.StoppedBy == "diverged" {
+	if r.summary.StoppedBy == ending.Diverged {
 		s.metricValue = divergedMetricValue
 		return s
 	}

@@ -9,6 +9,7 @@ import (
 
 	"weir/internal/atomicfile"
 	"weir/internal/build"
+	"weir/internal/ending"
 	"weir/internal/json"
 )
 
@@ -31,7 +32,7 @@ type Interim struct {
 // NewInterim encodes the summary at once, so that the run may change it. The model's parameters
 // must stay unchanged until Save has returned.
 func NewInterim(s Summary, m Model) (*Interim, error) {
-	s.Build, s.StoppedBy = build.Version(), "interrupt"
+	s.Build, s.StoppedBy = build.Version(), ending.Interrupt
 	s.Warnings = append(s.Warnings, fmt.Sprintf(
 		"the model, version %d, was saved before the run finished: the reported metrics may be from an earlier version", s.Versions))
 	text, err := json.MarshalIndent(s)

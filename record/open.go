@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"weir/config"
+	"weir/internal/ending"
 	"weir/ledger"
 )
 
@@ -160,7 +161,7 @@ func (l *Loaded) readUpdates(t *summaryBuilder) error {
 // progress, was interrupted or killed, or failed.
 func StoppedBy(dir string) (string, error) {
 	s, found, err := ReadSummary(dir)
-	if !found || s.StoppedBy == "interrupt" || s.StoppedBy == "error" {
+	if !found || s.StoppedBy == ending.Interrupt || s.StoppedBy == ending.Error {
 		return "", err
 	}
 	return s.StoppedBy, nil

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"weir/config"
+	"weir/internal/ending"
 	"weir/privacy"
 	"weir/problem"
 )
@@ -88,7 +89,7 @@ func (t *summaryBuilder) addStaleness(s int) {
 func (t *summaryBuilder) buildSummary(l *Loaded) Summary {
 	s := Summary{
 		Name: l.Setting("name"), Kind: "sim", Clients: t.numClients, Versions: t.lastVersion.Version,
-		WallSeconds: t.lastVersion.Wall, VirtualSeconds: t.lastVersion.Time, StoppedBy: "killed", Metrics: map[string]Metric{},
+		WallSeconds: t.lastVersion.Wall, VirtualSeconds: t.lastVersion.Time, StoppedBy: ending.Killed, Metrics: map[string]Metric{},
 		Updates: t.updateCounts, Samples: t.lastVersion.Samples,
 		Bytes: ByteCounts{Up: t.lastVersion.BytesUp, Down: t.lastVersion.BytesDown},
 		Bias:  Bias{TotalVariation: math.NaN(), Gini: math.NaN()},

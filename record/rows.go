@@ -6,6 +6,7 @@ import (
 
 	"weir/config"
 	"weir/internal/classify"
+	"weir/internal/ending"
 	"weir/kind"
 	"weir/privacy"
 	"weir/problem"
@@ -224,7 +225,7 @@ func (s *Summary) Proof() string {
 // Unsettled reports whether the run has a convergence metric (see Proof) and did not converge.
 func (s *Summary) Unsettled() bool {
 	proof := s.Proof()
-	return proof != "" && s.StoppedBy != "target" && !(s.Metrics[proof].Final <= problem.Settled)
+	return proof != "" && s.StoppedBy != ending.Target && !(s.Metrics[proof].Final <= problem.Settled)
 }
 
 // TimeToTarget is the time, versions and bytes that a run needed to reach its target.

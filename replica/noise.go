@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 
+	"weir/internal/ending"
 	"weir/ledger"
 	"weir/privacy"
 	"weir/protocol"
@@ -31,7 +32,7 @@ func (p NoisePlan) Append(dst []byte) []byte {
 }
 
 // StoppedByRescue is the stop reason of a run with client-level privacy that a Rescue entry ended.
-const StoppedByRescue = "rescue"
+const StoppedByRescue = ending.Rescue
 
 // applyNoiseEntry applies a NoiseKey or a NoisePlan entry.
 func (s *State[T]) applyNoiseEntry(k Kind, b []byte) error {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"weir/internal/ending"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
@@ -225,7 +226,7 @@ func (d *progressDecision[T]) findObstacle(hasPresent bool) WaitCode {
 func (d *progressDecision[T]) explainExclusions(excluded []uint32, hasPresent bool) string {
 	why := cmp.Or(d.run.Journal.Failed[excluded[0]].Why, "its updates exceed aggregate.max_norm")
 	if len(excluded) == d.run.CountClients() && why == notFiniteFailure {
-		return "diverged"
+		return ending.Diverged
 	}
 	return Failure(fmt.Sprintf("%s without the excluded %s; client %d: %s",
 		describeObstacle(&d.run.config, d.findObstacle(hasPresent)), listClients(excluded), excluded[0], why))

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/internal/ending"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
@@ -54,7 +55,7 @@ type Interruption struct {
 // startTerm. A run that has diverged is never resumed, nor one that has spent its privacy budget.
 func (s *State[T]) ResumeIsDue(startTerm uint64) bool {
 	switch stopped := s.Ledger.Stopped(); {
-	case s.requestedStopConditions == nil || stopped == "diverged" || s.hasEndedForPrivacy():
+	case s.requestedStopConditions == nil || stopped == ending.Diverged || s.hasEndedForPrivacy():
 		return false
 	case Failed(stopped) != "":
 		return s.Interruption.Term <= startTerm && semantics.Has(s.Ledger.Rules(), semantics.ResumedFailures)

@@ -6,6 +6,7 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/fleet"
+	"weir/internal/ending"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
@@ -72,7 +73,7 @@ func (r *Run[T]) tallyDecision(now int64, d *ledger.Decision) *ledger.Decision {
 	for _, a := range d.Cancel {
 		r.Journal.Lost.add(a.Client, a.Seq, now, "cancelled")
 	}
-	if d.Stopped == "target" {
+	if d.Stopped == ending.Target {
 		r.Journal.Target = &record.TimeToTarget{
 			Seconds: toSeconds(now), Versions: r.Ledger.Version(), BytesUp: r.Journal.BytesUp, BytesDown: r.Journal.BytesDown,
 		}
@@ -122,7 +123,7 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 		return ledger.Command{}, err
 	}
 	if r.Journal.Diverged() != "" {
-		return ledger.Command{Kind: ledger.Stop, Time: now, Why: "diverged"}, nil
+		return ledger.Command{Kind: ledger.Stop, Time: now, Why: ending.Diverged}, nil
 	}
 	r.checkFall(version)
 	if r.Journal.Coverage.Missing > 0 { // a partial evaluation is no reason to stop
@@ -130,7 +131,7 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 	}
 	if patience := r.config.Stop.Patience; patience > 0 {
 		if series := r.Journal.Metrics[r.earlyStoppingMetric()]; series != nil && series.Since >= patience {
-			return ledger.Command{Kind: ledger.Stop, Time: now, Why: "patience"}, nil
+			return ledger.Command{Kind: ledger.Stop, Time: now, Why: ending.Patience}, nil
 		}
 	}
 	value, ok := metrics.Get(r.config.Stop.Target.Metric)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/internal/ending"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/record"
@@ -419,11 +420,11 @@ func (s *State[T]) Summary() record.Summary {
 	}
 	stopped := s.Ledger.Stopped()
 	if stopped == "" {
-		stopped = "interrupt"
+		stopped = ending.Interrupt
 	}
 	end := End{Kind: "cluster", Now: s.Time, Wall: toSeconds(s.Time), StoppedBy: stopped, Epochs: epochs}
 	if why := Failed(stopped); why != "" {
-		end.StoppedBy, end.Error = "error", errors.New(why)
+		end.StoppedBy, end.Error = ending.Error, errors.New(why)
 	}
 	return s.Run.Summary(end)
 }

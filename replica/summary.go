@@ -12,6 +12,7 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/config/advice"
+	"weir/internal/ending"
 	"weir/internal/semantics"
 	"weir/protocol"
 	"weir/record"
@@ -72,7 +73,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		s.Error = e.Error.Error()
 	}
 	if why := r.divergenceReason(e); why != "" && e.Error == nil {
-		s.StoppedBy = "diverged"
+		s.StoppedBy = ending.Diverged
 		s.Error = fmt.Sprintf("diverged by version %d: %s%s", s.Versions, why, advice.After("; ", advice.NameStepSizes(r.config)))
 	}
 	s.Warnings = append(s.Warnings, r.finalWarnings(&s)...)
@@ -109,7 +110,7 @@ func (r *Run[T]) HasEmulatedClients() bool {
 
 // divergenceReason describes how the run diverged, or returns "" if it has not.
 func (r *Run[T]) divergenceReason(e End) string {
-	if why := r.Journal.Diverged(); why != "" || e.StoppedBy != "diverged" {
+	if why := r.Journal.Diverged(); why != "" || e.StoppedBy != ending.Diverged {
 		return why
 	}
 	if vec.Finite(r.Model.Newest().X) { // the run was stopped before any evaluation showed the divergence

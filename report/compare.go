@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"weir/config"
+	"weir/internal/ending"
 	"weir/kind"
 	"weir/ledger"
 	"weir/privacy"
@@ -312,7 +313,7 @@ func (l loadedRun) hasTooFewEvaluations(target Target, reached *record.TimeToTar
 	n, versions, mean := uint64(0), l.Summary.Versions, uint64(problem.TargetMean(target.Metric))
 	if reached != nil {
 		versions = reached.Versions
-	} else if l.Summary.StoppedBy == "diverged" {
+	} else if l.Summary.StoppedBy == ending.Diverged {
 		return false
 	}
 	for _, v := range l.Evaluated {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/internal/ending"
 	"weir/problem"
 	"weir/report/chart"
 )
@@ -55,8 +56,8 @@ func failureAlert(c Comparison) *alert {
 // DescribeFailure describes how a run failed, or returns "" if it ended normally.
 func (r ComparedRun) DescribeFailure() string {
 	words := map[string]string{
-		"diverged": "diverged", "interrupt": "was interrupted",
-		"killed": "is not complete: its record ends", "error": "failed",
+		ending.Diverged: "diverged", ending.Interrupt: "was interrupted",
+		ending.Killed: "is not complete: its record ends", ending.Error: "failed",
 	}
 	word, bad := words[r.StoppedBy]
 	switch {

@@ -8,6 +8,7 @@ import (
 
 	"weir/aggregate"
 	"weir/config"
+	"weir/internal/ending"
 	"weir/ledger"
 	"weir/record"
 	"weir/report/chart"
@@ -36,7 +37,7 @@ func (l loadedRun) adviseQuorum() string {
 	}
 	rules := cfg.Ledger()
 	rules.Stop = ledger.Bounds{Versions: l.Summary.Versions}
-	if l.Summary.StoppedBy == "time" {
+	if l.Summary.StoppedBy == ending.Time {
 		rules.Stop = ledger.Bounds{Time: int64(cfg.Stop.Time)}
 	}
 	before, _ := replayRounds(rules, times, l.Summary.Bias.Target)

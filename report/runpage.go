@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/internal/ending"
 	"weir/record"
 	"weir/report/causes"
 	"weir/report/chart"
@@ -80,19 +81,19 @@ func (l loadedRun) statusAlert() *alert {
 	s := l.Summary
 	upTo := fmt.Sprintf("The results cover the run up to version %s.", chart.Count(s.Versions))
 	switch s.StoppedBy {
-	case "diverged":
+	case ending.Diverged:
 		return &alert{
 			fmt.Sprintf("Diverged after version %s.", chart.Count(s.Versions)),
 			"The model or its loss grew without bound. " + l.describeError(),
 		}
-	case "interrupt":
+	case ending.Interrupt:
 		return &alert{fmt.Sprintf("Interrupted after version %s.", chart.Count(s.Versions)), upTo + " To resume: " + l.resumeCommand()}
-	case "killed":
+	case ending.Killed:
 		return &alert{
 			fmt.Sprintf("Incomplete: the record ends at version %s.", chart.Count(s.Versions)),
 			"The run is still in progress, or was killed before it wrote a summary. This page is built from its CSV rows, so the clients' shares and time breakdown are missing. To resume a killed run: " + l.resumeCommand(),
 		}
-	case "error":
+	case ending.Error:
 		return &alert{fmt.Sprintf("Failed after version %s.", chart.Count(s.Versions)), l.describeError()}
 	}
 	if fact, next := DescribeNonConvergence(l.Loaded); fact != "" {
@@ -305,7 +306,7 @@ func (l loadedRun) describeStopReason() string {
 	switch by {
 	case "":
 		return ""
-	case "killed": // or still in progress
+	case ending.Killed: // or still in progress
 		return "so far"
 	default:
 		return "ended by: " + strings.TrimPrefix(by, "by ")

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"weir/internal/ending"
 )
 
 // winningMargin describes how far the best config is ahead of the runner-up.
@@ -33,7 +35,7 @@ func (c *Comparison) computeLeadOverRunnerUp(runs []loadedRun) *winningMargin {
 	if !c.sameProblem || c.allWaterFillingGames || c.Metric == "" {
 		return nil
 	}
-	if slices.ContainsFunc(c.Runs, func(r ComparedRun) bool { return r.StoppedBy == "target" }) {
+	if slices.ContainsFunc(c.Runs, func(r ComparedRun) bool { return r.StoppedBy == ending.Target }) {
 		return c.computeLeadByTime()
 	}
 	if c.listUnrankedPools() != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/internal/ending"
 	"weir/problem"
 	"weir/record"
 	"weir/report/chart"
@@ -21,9 +22,7 @@ type Tail struct {
 }
 
 // hasEndedEarly reports whether a run did not get to use its budget.
-func hasEndedEarly(stoppedBy string) bool {
-	return slices.Contains([]string{"diverged", "interrupt", "killed", "error"}, stoppedBy)
-}
+func hasEndedEarly(stoppedBy string) bool { return !ending.Reason(stoppedBy).IsComplete() }
 
 // findCommonTail takes versions or updates as the budget if all runs were given the same number, and
 // otherwise the time of the shortest run.
@@ -36,10 +35,10 @@ func findCommonTail(all []loadedRun) Tail {
 	first := runs[0]
 	switch {
 	case !slices.ContainsFunc(runs, func(l loadedRun) bool {
-		return l.Summary.StoppedBy != "versions" || l.Summary.Versions != first.Summary.Versions
+		return l.Summary.StoppedBy != ending.Versions || l.Summary.Versions != first.Summary.Versions
 	}):
 		t.Of = "versions"
-	case !slices.ContainsFunc(runs, func(l loadedRun) bool { return l.Summary.StoppedBy != "rounds" }):
+	case !slices.ContainsFunc(runs, func(l loadedRun) bool { return l.Summary.StoppedBy != ending.Rounds }):
 		t.Of = "updates"
 	}
 	for _, l := range runs {
@@ -96,7 +95,7 @@ func (t Tail) average(l loadedRun, metric string) boundedValue {
 	if len(curve) > 1 && curve[0].version == 0 && curve[1].version > 1 {
 		curve = curve[1:]
 	}
-	if len(curve) == 0 || l.Summary.StoppedBy == "diverged" {
+	if len(curve) == 0 || l.Summary.StoppedBy == ending.Diverged {
 		return unmeasured
 	}
 	last := curve[len(curve)-1]

@@ -14,6 +14,7 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/fleet"
+	"weir/internal/ending"
 	"weir/internal/forkjoin"
 	"weir/internal/roster"
 	"weir/internal/semantics"
@@ -391,7 +392,7 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 	if why := r.replica.Journal.Diverged(); why != "" {
 		return r.newDivergedError(c.Version-1, -1, why)
 	}
-	if d.Stopped == "diverged" {
+	if d.Stopped == ending.Diverged {
 		return r.newDivergedError(c.Version-1, -1, "the model is not a number")
 	}
 	if next.Kind != 0 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/ending"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
@@ -130,11 +131,11 @@ func (r *run[T]) result(err error) Result {
 	var diverged *DivergedError
 	switch {
 	case errors.As(err, &diverged):
-		stopped = "diverged"
+		stopped = ending.Diverged
 	case errors.Is(err, context.Canceled):
-		stopped = "interrupt"
+		stopped = ending.Interrupt
 	case err != nil:
-		stopped = "error"
+		stopped = ending.Error
 	}
 	r.rounds.recordUnfinishedTime()
 	s := r.replica.Summary(replica.End{

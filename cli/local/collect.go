@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"weir/internal/ending"
 	"weir/record"
 	"weir/report"
 )
@@ -90,7 +91,7 @@ func (c *Cluster) hasSecretState() bool {
 // run. A failed run resumes from them, and its error may refer to a trainer's log.
 func (c *Cluster) keepsProcessFolders() bool {
 	s, _, err := record.ReadSummary(c.Dir)
-	return c.Keep || c.Record && c.hasSecretState() || err == nil && s.StoppedBy == "error"
+	return c.Keep || c.Record && c.hasSecretState() || err == nil && s.StoppedBy == ending.Error
 }
 
 // moveNodeRunRecord moves the record of one node into the run's folder.

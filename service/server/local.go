@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"weir/internal/ending"
 	"weir/internal/supervise"
 	"weir/record"
 	"weir/service"
@@ -49,7 +50,7 @@ func (h *runHost) reconcileLocalRun(r *service.Run, p *keeper.Process) (a servic
 // readLocalOutcome returns the status of a run whose process has exited; empty if it can resume.
 func readLocalOutcome(p *keeper.Process, stopping bool) service.Answer {
 	s, ended, summaryErr := record.ReadSummary(p.Dir)
-	ended = ended && s.StoppedBy != "interrupt"
+	ended = ended && s.StoppedBy != ending.Interrupt
 	_, reportErr := os.Stat(filepath.Join(p.Dir, record.ReportFile))
 	switch {
 	case summaryErr != nil:

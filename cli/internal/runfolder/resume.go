@@ -13,6 +13,7 @@ import (
 	"weir/cli/local"
 	"weir/config"
 	"weir/internal/dirlock"
+	"weir/internal/ending"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/record"
@@ -35,7 +36,7 @@ func checkPrivateResume(dir string, cfg config.Config) error {
 	switch {
 	case err != nil || !config.IsStopCondition(by) || !PathExists(dir, record.ReportFile): // the record may not be collected yet
 		return err
-	case by == "versions":
+	case by == ending.Versions:
 		return console.Usagef("--resume %s: the run is over: it has made all %d versions that its noise was planned for", dir, cfg.Stop.Versions)
 	case record.OnCluster(dir) && !PathExists(dir, local.CheckpointFolder):
 		return console.Usagef("--resume %s: the run is over: with privacy.kind client, only --keep keeps the state of a finished run", dir)
@@ -122,7 +123,7 @@ func checkResumable(dir string, stop config.Stop, sets []string) error {
 		if next = adviseAfterScripts(dir, stop, s.Versions); next == "" {
 			return nil
 		}
-	case by == "diverged" || by == ledger.StoppedByBudget || record.OnCluster(dir) && by != "" && !config.IsStopCondition(by):
+	case by == ending.Diverged || by == ledger.StoppedByBudget || record.OnCluster(dir) && !ending.Reason(by).CanResume():
 		next = "start a new run from " + filepath.Join(dir, record.ConfigFile)
 	case stop.Versions > 0 && uint64(stop.Versions) <= s.Versions:
 		next = fmt.Sprintf("go on to a later one, such as --set stop.versions=%d", 2*s.Versions)

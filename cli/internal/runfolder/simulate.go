@@ -14,6 +14,7 @@ import (
 	"weir/cli/internal/display"
 	"weir/cli/internal/flower"
 	"weir/cli/local"
+	"weir/internal/ending"
 	"weir/internal/semantics"
 	"weir/internal/sourcecode"
 	"weir/internal/supervise"
@@ -43,7 +44,7 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	opt.Rows, opt.Sync, opt.Keep = j.Record, j.Record.Sync, j.Record.Keep
 	opt.Checkpoint, opt.Resume = j.checkpointPath(), j.resumed
 	if s, _, err := record.ReadSummary(j.Dir); err == nil {
-		opt.ReadmitsClients = s.StoppedBy == "error" && semantics.Has(j.Config.Rules(), semantics.ResumedFailures)
+		opt.ReadmitsClients = s.StoppedBy == ending.Error && semantics.Has(j.Config.Rules(), semantics.ResumedFailures)
 		opt.ExtendsScripts = s.StoppedBy == ledger.StoppedByScripts
 	}
 	notify := func(line string) { opt.Warn(errors.New(line)) }
@@ -190,7 +191,7 @@ func (j *Run) discardUnstartedRun(err error) error {
 	case nothing && by != "":
 		err = console.Usagef("--resume %s: the run has no checkpoint (sweeps, very large runs and older releases keep none): begin again with: %s",
 			j.Dir, j.RerunCommand+j.DataFlag)
-	case nothing && s.StoppedBy == "error":
+	case nothing && s.StoppedBy == ending.Error:
 		err = console.Usagef("--resume %s: the run failed before its first checkpoint: correct the error in its summary.json, and begin again with: %s",
 			j.Dir, j.RerunCommand+j.DataFlag)
 	case nothing:

@@ -14,6 +14,7 @@ import (
 	"weir/cli/internal/launch"
 	"weir/config"
 	"weir/coordinator/web"
+	"weir/internal/ending"
 	"weir/internal/supervise"
 )
 
@@ -111,7 +112,7 @@ func (in inspection) findOutcome() (outcome string) {
 }
 
 func (in inspection) hasRunFailed() bool {
-	return in.findOutcome() == "error" || in.findOutcome() == "diverged"
+	return ending.Reason(in.findOutcome()).HasFailed()
 }
 
 // phase is what has become of a process.
