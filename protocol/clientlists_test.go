@@ -16,6 +16,8 @@ func changeField(r *rand.Rand, pointer any) {
 	case reflect.Slice:
 		n := r.IntN(3)
 		f.Set(reflect.MakeSlice(f.Type(), n, n))
+	case reflect.Struct:
+		changeField(r, f.Addr().Interface())
 	default:
 		f.Set(reflect.ValueOf(r.IntN(100)).Convert(f.Type()))
 	}

@@ -34,6 +34,9 @@ func (k Key) buildExample(all []Key) string {
 				add("problem.command", "[python, train.py]")
 				add("problem.kind", "program")
 			}
+			if slices.Contains(set, [2]string{"local.schedule.kind", "budget"}) {
+				add("stop.steps", "1000")
+			}
 			return strings.Join(formatFlowYAML(set), "\n")
 		}
 		at = all[i]

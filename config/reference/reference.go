@@ -55,7 +55,9 @@ func (k Key) Meaning() string {
 func Keys() []Key {
 	var keys []Key
 	for _, d := range keysWithEffectiveDefaults() {
-		keys = append(keys, newKey(d))
+		if d.Chooser != "outer.schedule.kind" || !slices.Equal(d.Kinds, []string{"budget"}) { // only local.schedule accepts that kind
+			keys = append(keys, newKey(d))
+		}
 	}
 	for i, k := range keys {
 		if !k.IsSection() {

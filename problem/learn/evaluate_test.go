@@ -181,7 +181,7 @@ func TestGradientDescentOnA9A_Data(t *testing.T) {
 	if math.Abs(smoothness-1.57292) > 1e-5 {
 		t.Errorf("the smoothness of a9a with l2 1e-3 is %.6f, want 1.57292", smoothness)
 	}
-	p.localTraining.LR = 1 / smoothness
+	p.learningRate = (&problem.Run{Local: problem.Local{LR: 1 / smoothness}}).LearningRate()
 	x := make([]float32, p.Dim)
 	if err := p.Start(x); err != nil {
 		t.Fatal(err)
