@@ -1,6 +1,6 @@
 """Compares configs/fine-tune.yaml with FedAvg and with the fastest machine alone.
 
-    python scripts/methodbench/fine_tune.py DATA [MACHINES ...]
+    python scripts/methodbench/fine_tune.py DATA [MACHINES ...] [--task TASK ...]
 
 An ordinary script, with AdamW, warm-up and cosine decay, fine-tunes three tiny pretrained models on
 IID shards. A link carries an int8 model in the time of ten steps of the median machine. Each arm's
@@ -176,6 +176,7 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("data", type=os.path.abspath)
     parser.add_argument("machines", nargs="*", default=list(MACHINES), help=", ".join(MACHINES))
+    parser.add_argument("--task", action="append", choices=TASKS, help="by default all")
     args = parser.parse_args()
     if unknown := set(args.machines) - set(MACHINES):
         parser.error(f"no machines are called {min(unknown)}; they are {', '.join(MACHINES)}")
@@ -183,7 +184,7 @@ def main() -> None:
     print("| machines | model | | loss | fall of the loss | time | bytes |\n" + "|---" * 7 + "|", flush=True)
     measure = functools.partial(measure_task, args.data, args.machines)
     with ProcessPoolExecutor() as pool:
-        list(pool.map(measure, reversed(TASKS)))  # the slowest first
+        list(pool.map(measure, args.task or reversed(TASKS)))  # the slowest first
 
 
 if __name__ == "__main__":
