@@ -52,7 +52,9 @@ func NewRun[T vec.Float](c config.Config, ledgerConfig ledger.Config, p *problem
 func (r *Run[T]) Decide(c ledger.Command, update ...[]byte) *ledger.Decision {
 	r.Journal.recordDeparture(&c)
 	r.Journal.Standings.record(&c, r.Ledger)
-	r.Journal.Lost.recordLeave(&c, r.Ledger)
+	if r.listsLostRounds() {
+		r.Journal.Lost.recordLeave(&c, r.Ledger)
+	}
 	r.warnIfResized(&c)
 	if c.Kind == ledger.Flush && c.Seq == r.Ledger.Version()+1 && len(r.Journal.Exhausted) == 0 &&
 		semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
@@ -71,7 +73,9 @@ func (r *Run[T]) Admit(c ledger.Command, frames []compress.Frame) *ledger.Decisi
 func (r *Run[T]) tallyDecision(now int64, d *ledger.Decision) *ledger.Decision {
 	r.Journal.Cancelled += uint64(len(d.Cancel))
 	for _, a := range d.Cancel {
-		r.Journal.Lost.add(a.Client, a.Seq, now, "cancelled")
+		if r.listsLostRounds() {
+			r.Journal.Lost.add(a.Client, a.Seq, now, "cancelled")
+		}
 	}
 	if d.Stopped == ending.Target {
 		r.Journal.Target = &record.TimeToTarget{

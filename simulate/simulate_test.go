@@ -289,7 +289,7 @@ func TestContinuesToAnotherTarget(t *testing.T) {
 // A checkpoint of another weir is refused by both formats' numbers, and a damaged one by name.
 func TestCheckpointThatCannotBeRead(t *testing.T) {
 	for text, want := range map[string]string{
-		"weir checkpoint 10\n": "format 10, this weir reads 2",
+		"weir checkpoint 99\n": "format 99, this weir reads 2",
 		"gob of old":           "format 1, this weir reads 2",
 		fmt.Sprintf(checkpointHeaderFormat, checkpointFormat) + "cut short": "checkpoint.bin: ",
 	} {

@@ -234,7 +234,7 @@ func (l *fakeLeader) hello(m transport.Message) {
 		l.t.Error(err)
 		return
 	}
-	sync := protocol.Sync{Refused: l.refusal, Taken: l.taken, Rules: ledger.NewestRules}
+	sync := protocol.Sync{Refused: l.refusal, Taken: l.taken, Rules: l.cfg.Rules()}
 	l.hellos = append(l.hellos, h)
 	if slices.Contains(l.deadProcesses, h.Process) {
 		return
