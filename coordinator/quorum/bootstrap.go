@@ -64,6 +64,9 @@ func (m *membership) discoverFounders(ctx context.Context) (map[string]string, e
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
+		for _, r := range answers {
+			m.termAtJoin = max(m.termAtJoin, r.Stands.Term)
+		}
 		recorded, begun, isKnown := m.reportedFounders(answers)
 		if recorded != nil && m.hasEarlierID {
 			var mayFound bool

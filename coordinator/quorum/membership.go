@@ -46,6 +46,7 @@ type membership struct {
 	hasLog        bool        // the folder holds a log
 	hasEarlierID  bool        // the folder has no log, and its ID is from an earlier start
 	runStarted    bool        // the run has started, on this node or another
+	termAtJoin    uint64      // the peers' newest term when this node started with an empty folder
 	raft          *raft.Raft  // nil until raft has started
 	closed        bool
 	joinRequests  map[string]joinRequest   // servers that asked to join, by server ID; the leader handles them

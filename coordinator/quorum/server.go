@@ -247,9 +247,10 @@ func (s *Server) LeaderCh() <-chan bool { return s.raft.LeaderCh() }
 func (s *Server) Term() uint64 { return s.raft.CurrentTerm() }
 
 // ReadStoredTerm returns the newest term that Prepare has found, in this node's folder or at its peers.
+// For a node with an empty folder it is the last term that its peers have left, since they still work in theirs.
 func (s *Server) ReadStoredTerm() uint64 {
 	term, _ := s.storage.stable.GetUint64(currentTermKey) //nolint:errcheck // raft reports an unreadable term when it starts
-	return term
+	return max(term+1, s.membership.termAtJoin) - 1
 }
 
 // Propose appends an entry to the log; raft retains its bytes. It fails on a follower.
