@@ -181,7 +181,10 @@ def main() -> None:
     if unknown := set(args.machines) - set(MACHINES):
         parser.error(f"no machines are called {min(unknown)}; they are {', '.join(MACHINES)}")
     os.environ["GOMAXPROCS"] = "1"  # every core has a run of its own
-    print("| machines | model | | loss | fall of the loss | time | bytes |\n" + "|---" * 7 + "|", flush=True)
+    print(
+        "| machines | model | | loss | fall of the loss | time | bytes |\n" + "|---" * 7 + "|",
+        flush=True,
+    )
     measure = functools.partial(measure_task, args.data, args.machines)
     with ProcessPoolExecutor() as pool:
         list(pool.map(measure, args.task or reversed(TASKS)))  # the slowest first
