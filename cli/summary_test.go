@@ -16,7 +16,8 @@ func TestSummaryCallsNoOldEvaluationFinal(t *testing.T) {
 			Versions: 4, StoppedBy: "interrupt", Metrics: map[string]record.Metric{"loss": {Best: 5.96, Final: 5.96, Evaluations: 1}},
 		}}
 		var out strings.Builder
-		if err := printSummary(console.Terminal{Out: &out, Err: &out}, &runfolder.Run{Config: config.Default()}, l, false, false); err != nil {
+		term := console.Terminal{Out: &out, Err: &out}
+		if err := printSummary(term, &runfolder.Run{Config: config.Default()}, l, false, false); err != nil {
 			t.Fatal(err)
 		}
 		namesVersions := strings.Contains(out.String(), "is of version 0; the saved model is version 4")

@@ -27,6 +27,7 @@ func (c Config) Ledger() ledger.Config {
 			Steps: uint64(c.Stop.Steps),
 		},
 		RoundSteps: c.localSettings().Steps,
+		HasProbes:  c.Local.ShortenSlowRounds || c.Local.StepsBySpeed > 0 && c.Stop.Steps > 0,
 	}
 	l.MaxClients, l.GrowsConcurrency = c.Clients.Maximum, c.Clients.Maximum > 0 && c.Clients.Concurrency == 0
 	l.StatesFedBuff = c.statesFedBuff()

@@ -45,7 +45,8 @@ func (l *leader[T]) executeControl(ctx context.Context, c protocol.Control) erro
 	case c.Stop != "":
 		l.n.log.Info("operator requested a stop", zap.String("why", c.Stop))
 		l.runOnLoop(ctx, func() {
-			if err := l.proposeCommand(ctx, ledger.Command{Kind: ledger.Stop, Time: l.nextTimestamp(), Why: ending.QuoteOperator(c.Stop)}); err != nil {
+			stop := ledger.Command{Kind: ledger.Stop, Time: l.nextTimestamp(), Why: ending.QuoteOperator(c.Stop)}
+			if err := l.proposeCommand(ctx, stop); err != nil {
 				l.endTerm(err)
 			}
 		})

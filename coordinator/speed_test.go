@@ -117,3 +117,44 @@ func TestShortRoundsAndBudgetOnRealSpeeds(t *testing.T) {
 		}
 	})
 }
+
+// warming moves every coordinate by the sum of its steps' learning rates, which grow with the budget.
+type warming struct{ paced }
+
+func (p warming) Operator() problem.Operator[float64] { return p }
+
+func (p warming) Work(_ context.Context, r problem.Round, _, delta []float64) (problem.Report, error) {
+	steps := float64(r.Steps)
+	for i := range delta {
+		delta[i] = 1e-9 * steps * (float64(r.Budget.Spent) + r.Budget.Pace*steps/2)
+	}
+	time.Sleep(p.step * time.Duration(r.Steps))
+	return problem.Report{Loss: 1, Steps: r.Steps, Samples: r.Steps}, nil
+}
+
+// Neither the step from a probe to a full round, nor a fast machine among many slow ones, looks like an attack.
+func TestNormBoundAllowsForSteps(t *testing.T) {
+	for _, policy := range []string{"aggregate={kind: fedavg}", "aggregate={kind: fedasync}"} {
+		cfg := lossyConfig(t, "local={lr: 0.01, steps_by_speed: 32}", policy, "stop={steps: 3000}")
+		opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, cfg, 1)
+			l.serve = func(ctx context.Context, c worker.Config) error {
+				c.Emulate = false
+				step := 160 * time.Millisecond
+				if c.Name == "worker-c" {
+					step /= 16
+				}
+				return worker.Serve(ctx, c, problem.Problem[float64](warming{paced{opened.(problem.Problem[float64]), step}}))
+			}
+			l.begin(hosted)
+			l.end()
+			if s := l.summary(l.ids[0]); s.StoppedBy != "steps" || s.Updates.Refused > 0 {
+				t.Errorf("%s: stopped by %q, with the updates %+v", policy, s.StoppedBy, s.Updates)
+			}
+		})
+	}
+}

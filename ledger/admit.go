@@ -49,7 +49,8 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	}
 	norm := c.Norm
 	if reason == None {
-		norm = l.normForBound(c.Client, norm*l.memory.RecordSender(c.Client, c.FromV3Worker))
+		l.forgetProbeNorms(k)
+		norm = l.normForBound(&c, norm*l.memory.RecordSender(c.Client, c.FromV3Worker))
 	}
 	d.Regrets = l.updateNorms.Regrets(l.config.Aggregate.MaxNorm, &k.normHistory)
 	isFirst := k.normHistory.Newest == 0
@@ -101,15 +102,20 @@ func (l *Ledger) clientsOwnBlocks() bool {
 }
 
 // normForBound returns the norm that aggregate.max_norm judges. From RulesV4 on, a bound relative to
-// the median allows for the client's amount of data.
-func (l *Ledger) normForBound(id uint32, norm float64) float64 {
-	if !semantics.Has(l.config.Rules, semantics.NormBoundAllowsSize) || !l.config.Aggregate.MaxNorm.Medians {
+// the median allows for the client's amount of data, or for its steps if the log has them.
+func (l *Ledger) normForBound(c *Command, norm float64) float64 {
+	id, k := c.Client, &l.clients[c.Client]
+	if !semantics.Has(l.config.Rules, semantics.NormBoundAllowsSize) || !l.config.Aggregate.MaxNorm.Medians || l.isLateProbe(k) {
 		return norm
 	}
 	if l.allowsForSampleNoise() { // all clients take the same steps, and the small ones have the large norms
 		return l.updateNorms.DiscountNoise(norm, l.Samples(id), float64(l.totalSamples)/float64(len(l.clients)))
 	}
-	return l.updateNorms.Discount(&l.clients[id].normHistory, norm, max(1, l.Samples(id)))
+	size := l.Samples(id)
+	if steps := min(c.Steps, uint64(l.config.RoundSteps)); steps > 0 {
+		size = float64(steps)
+	}
+	return l.updateNorms.Discount(&k.normHistory, norm, max(1, size))
 }
 
 // allowsForOvershoot reports whether the norm bound follows aggregate.Overshoot. An update memory
@@ -140,6 +146,10 @@ func (l *Ledger) recheckFirstUpdateNorms() (oversized []uint32) {
 // and get a higher bound.
 func (l *Ledger) checkNormBound(k *clientState, norm float64, base uint64) bool {
 	bound := l.config.Aggregate.MaxNorm
+	if l.isLateProbe(k) {
+		limit := l.updateNorms.Clamp(bound, norm)
+		return limit > 0 && norm > limit
+	}
 	if !semantics.Has(l.config.Rules, semantics.NormBoundAllowsLag) {
 		return l.updateNorms.TooLarge(bound, &k.normHistory, norm)
 	}

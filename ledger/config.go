@@ -61,6 +61,8 @@ type Config struct {
 
 	// RoundSteps is the configured number of optimiser steps in a round, or 0 if it is not known in advance.
 	RoundSteps int
+	// HasProbes says that a client's first round may be a short one, which measures its speed.
+	HasProbes bool
 
 	// FixedWindows makes every window close at its buffer size, for a program that counts rounds by versions.
 	FixedWindows bool

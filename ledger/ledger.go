@@ -66,6 +66,7 @@ type Ledger struct {
 
 	recentTargetMetrics []float64 // the last Stop.Target.Mean values of the target metric
 	updateNorms         aggregate.Norms
+	hasFullRounds       bool                // with Config.HasProbes: updateNorms no longer has the norms of probes
 	overshoot           aggregate.Overshoot // stays zero unless allowsForOvershoot
 	medianNorms         medianNorms
 	verdictCounts       Counts

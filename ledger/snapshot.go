@@ -87,6 +87,9 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.budget != nil {
 		l.budget.appendSnapshot(&w)
 	}
+	if l.config.HasProbes {
+		w.putUints(boolToUint(l.hasFullRounds))
+	}
 	if l.discountsLearningRate() {
 		w.putUints(math.Float64bits(l.undiscountedWeight))
 	}
@@ -184,6 +187,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	if l.budget != nil {
 		l.budget.restoreSnapshot(&r, l.clients)
 	}
+	l.hasFullRounds = l.config.HasProbes && r.Uint64() != 0
 	l.undiscountedWeight = 0
 	if l.discountsLearningRate() {
 		l.undiscountedWeight = r.Float()

@@ -110,7 +110,8 @@ func PublishInterim(dir string) error {
 		err = copyFile(from, partial)
 	}
 	if err == nil {
-		err = errors.Join(os.Rename(partial, filepath.Join(dir, modelFile)), os.RemoveAll(partial)) // renaming onto a link to the same file leaves both
+		// Renaming onto a link to the same file leaves both.
+		err = errors.Join(os.Rename(partial, filepath.Join(dir, modelFile)), os.RemoveAll(partial))
 	}
 	if err == nil && hasModelConfig(interim) {
 		err = ExtractModelConfig(dir)

@@ -248,7 +248,8 @@ func (r *Run[T]) aggregationBias() record.Bias {
 	b := record.Bias{Gini: aggregate.Gini(committed)}
 	b.IsOfOfferedWeights = r.config.Combines() && semantics.Has(l.Rules(), semantics.MarkedOfferedWeights)
 	knowsSizes := (r.Problem == nil || !r.Problem.Unweighted) && !r.Journal.HidesSizes
-	if weighed := weighSharesByWork(achieved, target, fillInSamples(r.Journal.Work, l.Rules())); weighed != nil && knowsSizes && !r.ownsBlocks() {
+	weighed := weighSharesByWork(achieved, target, fillInSamples(r.Journal.Work, l.Rules()))
+	if weighed != nil && knowsSizes && !r.ownsBlocks() {
 		b.OfWeights, achieved = new(aggregate.TotalVariation(achieved, target)), weighed
 	}
 	if len(committed) == clients { // otherwise not all clients have registered

@@ -74,7 +74,8 @@ func MeasureThroughput(l *record.Loaded) *Throughput {
 // Describe compares the run with its fastest client in one phrase.
 func (t *Throughput) Describe() string {
 	alone := t.Clients[t.Fastest].StepsPerSecond
-	text := fmt.Sprintf("%s steps per second, against %s of client %d alone", chart.Number(t.StepsPerSecond), chart.Number(alone), t.Fastest)
+	text := fmt.Sprintf("%s steps per second, against %s of client %d alone",
+		chart.Number(t.StepsPerSecond), chart.Number(alone), t.Fastest)
 	if t.StepsPerSecond < alone {
 		text += ", which is faster than the run"
 	}

@@ -322,7 +322,8 @@ func (r *run[T]) applyAndExecute(c ledger.Command) error {
 func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 	report := protocol.Report{Report: f.report, Downloaded: f.downloadedBytes}
 	f.measures.AddTo(&report)
-	c := client.NewAdmission(r.timeline.now, compress.ID{Client: f.client, Seq: f.seq, Base: f.Base.Number}, &report, r.config.Stop.Steps > 0)
+	id := compress.ID{Client: f.client, Seq: f.seq, Base: f.Base.Number}
+	c := client.NewAdmission(r.timeline.now, id, &report, r.config.Stop.Steps > 0)
 	if f.failureReason != "" && aggregate.WaitsForAll(r.config.Aggregate.Policy) {
 		return nil, fmt.Errorf("client %d, round %d: %w", f.client, f.seq, cmp.Or(f.err, errors.New(f.failureReason)))
 	}

@@ -174,7 +174,8 @@ func TestBudgetScheduleMatchesALoopByHand(t *testing.T) {
 		if err := os.WriteFile(file, []byte(`{"A": [[[1]], [[1]]], "c": [[0], [0]], "theta0": [1]}`), 0o666); err != nil {
 			t.Fatal(err)
 		}
-		result, err := Run(t.Context(), loadLine(t, append([]string{"problem={kind: quadratic, file: " + file + "}"}, sets...)...), Options{})
+		cfg := loadLine(t, append([]string{"problem={kind: quadratic, file: " + file + "}"}, sets...)...)
+		result, err := Run(t.Context(), cfg, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -207,7 +208,9 @@ func TestRoundsWithoutStepsFail(t *testing.T) {
 }
 
 func TestStepBudgetResumes(t *testing.T) {
-	for _, policy := range [][]string{{"aggregate.kind=fedbuff", "clients.concurrency=6"}, {"local.pipeline=1", "clients.dropout=0", "clients.concurrency=20"}} {
+	for _, policy := range [][]string{
+		{"aggregate.kind=fedbuff", "clients.concurrency=6"}, {"local.pipeline=1", "clients.dropout=0", "clients.concurrency=20"},
+	} {
 		cfg := load(t, "small.yaml", append(policy, "stop={steps: 300}", "local.schedule.kind=budget", "local.shorten_slow_rounds=true")...)
 		want, err := Run(t.Context(), cfg, Options{})
 		if err != nil {

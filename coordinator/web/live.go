@@ -118,7 +118,8 @@ func (s *Status) describeSpending() []report.KeyStatistic {
 		})
 	}
 	if s.LearningRate != nil {
-		facts = append(facts, report.KeyStatistic{Name: "Learning rate", Value: chart.Number(*s.LearningRate), Note: "of the newest update"})
+		rate := chart.Number(*s.LearningRate)
+		facts = append(facts, report.KeyStatistic{Name: "Learning rate", Value: rate, Note: "of the newest update"})
 	}
 	return facts
 }

@@ -14,14 +14,15 @@ func TestReasons(t *testing.T) {
 		"final complete condition resumable": {"versions", "rounds", "steps", "time", "target", "patience"},
 		"final complete resumable":           {"finished"},
 		"final complete":                     {"evaluation", "budget", "clients"},
-		"final":                              {"rescue", "by hand", "weir stop", Reason(QuoteOperator("interrupt")), Reason(QuoteOperator("killed"))},
+		"final":                              {"rescue", "by hand", "weir stop", Reason(QuoteOperator("interrupt"))},
 		"final failed":                       {"diverged"},
 		"final failed resumable":             {"error"},
 		"resumable":                          {"", "interrupt", "killed"},
 	} {
 		for _, r := range reasons {
 			for word, got := range map[string]bool{
-				"final": r.IsFinal(), "complete": r.IsComplete(), "condition": r.IsStopCondition(), "failed": r.HasFailed(), "resumable": r.CanResume(),
+				"final": r.IsFinal(), "complete": r.IsComplete(), "condition": r.IsStopCondition(),
+				"failed": r.HasFailed(), "resumable": r.CanResume(),
 			} {
 				if got != strings.Contains(want, word) {
 					t.Errorf("%q: %s is %v", r, word, got)

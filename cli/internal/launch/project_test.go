@@ -162,7 +162,8 @@ func TestAnUpdateAppliesOnlyTheUsersEdits(t *testing.T) {
 		}
 	}
 	saved := map[string]string{}
-	if err := addSavedFiles(saved, "w", there, false); err != nil || fmt.Sprint(ListSortedKeys(saved)) != "[files/w/best.pt files/w/log.txt]" {
+	if err := addSavedFiles(saved, "w", there, false); err != nil ||
+		fmt.Sprint(ListSortedKeys(saved)) != "[files/w/best.pt files/w/log.txt]" {
 		t.Errorf("the trainer's files are %v: %v", saved, err)
 	}
 }

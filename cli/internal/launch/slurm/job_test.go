@@ -115,7 +115,8 @@ func TestAJobInheritsNothingOfASurroundingJobOrOfSetup(t *testing.T) {
 	takeEnvironment(&r, launch.Environment{})
 	env, _ := buildEnvironment(&r)
 	if slices.Contains(env, "SLURM_MEM_PER_NODE=1") || !slices.Contains(env, "SLURM_CONF=1") || fmt.Sprint(r.OtherVariables) != "[TOKEN]" {
-		t.Errorf("the job needs %q, and gets %q", r.OtherVariables, slices.DeleteFunc(env, func(v string) bool { return !strings.HasPrefix(v, "SLURM") }))
+		t.Errorf("the job needs %q, and gets %q", r.OtherVariables,
+			slices.DeleteFunc(env, func(v string) bool { return !strings.HasPrefix(v, "SLURM") }))
 	}
 }
 
