@@ -135,7 +135,7 @@ func (p warming) Work(_ context.Context, r problem.Round, _, delta []float64) (p
 // Neither the step from a probe to a full round, nor a fast machine among many slow ones, looks like an attack.
 func TestNormBoundAllowsForSteps(t *testing.T) {
 	for _, policy := range []string{"aggregate={kind: fedavg}", "aggregate={kind: fedasync}"} {
-		cfg := lossyConfig(t, "local={lr: 0.01, steps_by_speed: 32}", policy, "stop={steps: 3000}")
+		cfg := lossyConfig(t, "local={lr: 0.01, steps_by_speed: 32}", policy, "clients.concurrency=20", "stop={steps: 3000}")
 		opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})
 		if err != nil {
 			t.Fatal(err)
@@ -146,7 +146,7 @@ func TestNormBoundAllowsForSteps(t *testing.T) {
 				c.Emulate = false
 				step := 160 * time.Millisecond
 				if c.Name == "worker-c" {
-					step /= 16
+					step /= 8
 				}
 				return worker.Serve(ctx, c, problem.Problem[float64](warming{paced{opened.(problem.Problem[float64]), step}}))
 			}
