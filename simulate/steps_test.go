@@ -189,7 +189,7 @@ func TestBudgetScheduleMatchesALoopByHand(t *testing.T) {
 		if share >= 0.2 {
 			factor = (1 + math.Cos(math.Pi*(share-0.2)/0.8)) / 2
 		}
-		want *= math.Pow(1-0.1*factor, 2)
+		want *= (1 - 0.1*factor) * (1 - 0.1*factor)
 	}
 	if math.Abs(got-want) > 1e-12 {
 		t.Errorf("the model is %v, want %v", got, want)
