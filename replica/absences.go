@@ -108,6 +108,11 @@ func (r *Run[T]) listAbsenceWarnings() (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("%d of %d versions, from version %d to %d, were made without some sites; absent: %s",
 			a.Versions, r.Ledger.Version(), a.First, a.Last, formatClientsAtSites(clients, r.listSites(clients, nil))))
 	}
+	if away := slices.Sorted(maps.Keys(r.Journal.Absences.FirstMissed)); len(away) > 0 && r.Problem != nil && r.Problem.WantsFinalModel &&
+		semantics.Has(r.Ledger.Rules(), semantics.AbsentScriptsAreNamed) {
+		warnings = append(warnings, "a script that was absent at the end may have saved its own weights in place of the final model: "+
+			formatClientsAtSites(away, r.listSites(away, nil)))
+	}
 	if partial := a.Evaluations - a.FullEvaluations; partial > 0 && r.Journal.Coverage.Partial == 0 { // otherwise that has a warning
 		warnings = append(warnings, fmt.Sprintf("%d of %d evaluations lack some clients, so the best and final metrics may not hold "+
 			"for all data; clients.csv lists the clients of each", partial, a.Evaluations))

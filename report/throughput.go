@@ -98,7 +98,7 @@ func throughputSection(l loadedRun) section {
 	}
 	return section{
 		ID: "throughput", Title: "Throughput",
-		Note: "A client's speed is measured while it trains. It is idle while it transfers, evaluates, waits for others or is absent. " +
+		Note: "A client's speed is that of its training; a simulation takes it from the config. It is idle while it transfers, evaluates, waits for others or is absent. " +
 			"Steps that are averaged over several clients usually teach a model less than as many steps on one machine.",
 		Panels: []panel{{Title: "The run takes " + t.Describe(), Grid: newTextTable(rows), Wide: true}},
 	}

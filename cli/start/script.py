@@ -38,7 +38,7 @@ run.attach(
     model,
     optimizer,
     samples=len(data),
-    evaluate=evaluate,
+    evaluate=evaluate,  # other results than the loss need metrics={"accuracy": "up", ...}
     keep=[scheduler, batches],  # these and the optimiser survive a restart
     follow_budget={scheduler: STEPS},  # in a run, the schedule spans stop.steps
 )

@@ -192,4 +192,6 @@ const (
 	ChangingSizes Behaviour = Release070
 	// CompleteEvaluations lets only an evaluation by all clients stop the run, whether or not they have their own data.
 	CompleteEvaluations Behaviour = Release070
+	// AbsentScriptsAreNamed warns in the summary of scripts that may have missed the final model.
+	AbsentScriptsAreNamed Behaviour = Release070
 )
