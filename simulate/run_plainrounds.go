@@ -202,7 +202,7 @@ func (r *plainRounds[T]) scheduleReportedEnd(f *flight[T]) error {
 	if _, isVoid := client.IsVoid(f.err); !isVoid && errors.Is(f.err, context.Canceled) {
 		return context.Canceled
 	}
-	f.finishTime = f.startTime + r.fleet.ComputeReported(f.client, f.seq, f.Round.Steps, f.report.Samples)
+	f.finishTime = f.startTime + r.fleet.ComputeReportedSteps(f.client, f.seq, f.Round.Steps, f.report.Samples)
 	f.dropoutTime = max(r.timeline.now, min(f.dropoutTime, r.dropoutTime(f)))
 	if f.dropoutTime < f.finishTime && f.rollbackMemory != nil { // the client never encodes this update
 		f.feedbackMemory, f.rollbackMemory = f.rollbackMemory, nil

@@ -50,7 +50,7 @@ func (e *emulator[T]) computeWorkload(c *hostedClient[T], assignedSteps int) (ep
 // delayUpdate holds a round's update back until the emulated machine has computed and uploaded it.
 func (e *emulator[T]) delayUpdate(c *hostedClient[T], r *activeRound[T], t *roundJob[T]) {
 	if e.cfg.emulatesSpeed() {
-		computeTime := time.Duration(e.fleet.ComputeReported(c.id, t.seq, t.plan.Round.Steps, t.report.Samples))
+		computeTime := time.Duration(e.fleet.ComputeReportedSteps(c.id, t.seq, t.plan.Round.Steps, t.report.Samples))
 		e.extendRoundForEmulation(c, r.baseReadyAt.Add(computeTime-e.emulatedOverlap(c, r, t.seq)))
 	} else if c.emulatedTrainingEnd = r.baseReadyAt.Add(t.trainingTime); c.emulatedTrainingEnd.Before(time.Now()) {
 		c.emulatedTrainingEnd = time.Now() // training did not wait for the emulated download, which may have ended first

@@ -187,7 +187,7 @@ func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
 		Downloaded: r.downloadedBytes, Returned: c.returnedUpdates,
 	}
 	if w.emulatesSpeed() { // an emulated machine has a core for each client
-		report.Computed = max(report.Computed, w.emulator.fleet.ComputeReported(c.id, t.seq, t.plan.Round.Steps, t.report.Samples))
+		report.Computed = max(report.Computed, w.emulator.fleet.ComputeReportedSteps(c.id, t.seq, t.plan.Round.Steps, t.report.Samples))
 	}
 	if !w.Emulate {
 		report.Queued = int64(t.startedAt.Sub(r.baseReadyAt))

@@ -199,7 +199,7 @@ func (r publiclyReachableTypes) visitExported(method *types.Func) {
 
 // comparePythonAPI has python_api.py describe the release's package, and compare today's with it.
 func (p *releasePair) comparePythonAPI(ctx context.Context, dir string) (differences []difference, err error) {
-	script := filepath.Join(p.current.sourceDir, "scripts", "upgrade", "python_api.py")
+	script := filepath.Join(p.current.sourceDir, "tests", "upgrade", "python_api.py")
 	if _, err := p.old.commandInDir(dir).output(ctx, p.old.python, script, "describe", "api.json"); err != nil {
 		return nil, err
 	}
