@@ -7,12 +7,3 @@ evaluate: {every: 2}
 
 # The fastest site takes 30 steps in a round, and the others as many as fit into that time.
 local: {steps_by_speed: 30}
-
-# The methods of the built-in config fine-tune. On fast links, leave out compress.
-aggregate: {kind: fedavg, memory: none}
-compress:
-  kind: topk
-  density: 0.3
-  values: int2
-  feedback: ec
-  down: {kind: topk, density: 0.2, values: int2, format: int8}
