@@ -1,4 +1,4 @@
-"""A transformers.Trainer script for finetune.py: it fine-tunes MiniLM to sort Reuters news.
+"""A transformers.Trainer script for one_budget.py: it fine-tunes MiniLM to sort Reuters news.
 
 Each site pads its steps to a time of its own, which stands in for an unequal machine.
 """

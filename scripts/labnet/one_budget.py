@@ -1,6 +1,6 @@
 """Fine-tunes MiniLM at four unequal sites on a cluster with shaped links, and kills a worker.
 
-    python scripts/labnet/finetune.py FOLDER [ARM ...]
+    python scripts/labnet/one_budget.py FOLDER [ARM ...]
 
 For each arm it prints the exported model's quality on the test articles, the time, and the bytes
 on the sites' interfaces. It needs what thinlinks.py needs, and PyYAML.
