@@ -255,7 +255,7 @@ func (s *swarmLab) checkRecords() error {
 		}
 	}
 	files := s.readFolder(ids[0])
-	return cmp.Or(s.compareFolders(ids), s.checkResults(r, files), s.checkEnding(&r.Summary), checkAccounts(r), s.checkValues(r),
+	return cmp.Or(s.compareFolders(ids), s.checkResults(r, files), s.checkEnding(&r.Summary), s.checkAccounts(r), s.checkValues(r),
 		s.checkBestIsComplete(&r.Summary, files), s.checkAlarms(&r.Summary), s.checkRounds(r, dir))
 }
 

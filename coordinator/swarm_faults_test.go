@@ -109,10 +109,13 @@ func (s *swarmLab) restart(names []string, gapMs int) error {
 		pollUntil(stallTimeout, func() bool { n := s.findStatus(s.findLeader()); return n != nil && n.findSessions() != nil })
 		sleepMs(2000) // the leader may still hold updates for their sum
 	}
+	// The sites of an asynchronous run may take turns, so it pauses only after its nodes have restarted too.
+	hasNodes := slices.ContainsFunc(names, func(name string) bool { return !isWorker(name) })
+	pauses := s.plan.IsPlanned && ((&Config{Run: s.cfg}).waitsForRounds() || hasNodes && s.cfg.Clients.Minimum == 0)
 	before := s.readStatus()
 	for i, name := range slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isWorker(name) }) {
 		sleepMs(min(i, 1) * gapMs)
-		if now := s.readStatus(); s.plan.IsPlanned && now.Updates.Sent > before.Updates.Sent {
+		if now := s.readStatus(); pauses && now.Updates.Sent > before.Updates.Sent {
 			return fmt.Errorf("pause: %d updates were taken before %s returned", now.Updates.Sent-before.Updates.Sent, name)
 		}
 		s.startProcesses(name)

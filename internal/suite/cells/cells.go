@@ -24,6 +24,7 @@ func describeAlgorithmKeys() []kind.Described {
 	return slices.DeleteFunc(slices.Clone(config.Describe()), func(d kind.Described) bool {
 		return !algorithmKeyPattern.MatchString(d.Name) || d.Name == "aggregate.secure" || d.Name == "aggregate.groups" ||
 			d.Name == "staleness.name" || // a label
+			d.Chooser == "outer.schedule.kind" && slices.Equal(d.Kinds, []string{"budget"}) || // only local.schedule accepts that kind
 			slices.Equal(d.Kinds, []string{"program"}) && d.Chooser != "problem.kind"
 	})
 }
@@ -32,7 +33,9 @@ func describeAlgorithmKeys() []kind.Described {
 func listChoices(d *kind.Described) []string {
 	switch {
 	case d.List() != nil:
-		return slices.DeleteFunc(slices.Clone(d.List().Names()), func(name string) bool { return name == "program" })
+		return slices.DeleteFunc(slices.Clone(d.List().Names()), func(name string) bool {
+			return name == "program" || name == "budget" && d.Name == "outer.schedule.kind"
+		})
 	case d.Type.Kind() == reflect.Bool:
 		return []string{"true"}
 	}
@@ -90,6 +93,7 @@ var prerequisites = []Cell{
 	{"outer.schedule.versions": "20"},
 	{"staleness.factors": "[1, 0.7, 0.5]"},
 	{"aggregate.kind": "fedavg", "compress.kind": "topk", "compress.feedback": "ec"},
+	{"local.steps": "4", "stop.steps": "200"},
 }
 
 // NewGenerator finds the levels: every kind, option and switch, and a value for each number that
