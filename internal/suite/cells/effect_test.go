@@ -44,6 +44,7 @@ var contexts = slices.Concat([]Cell{
 	{"aggregate.kind": "co2", "outer.phi": "0.001"},
 	{"compress.down.kind": "topk", "compress.down.density": "0.25"},
 	{"staleness.kind": "hinge", "staleness.b": "0"},
+	{"local.steps": "4", "clients.durations": "[1, 1, 1, 9]"},
 }, prerequisites[1:])
 
 // withoutEffect has the keys and choices for which no context here changes the model, with the reason.
