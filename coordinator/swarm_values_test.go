@@ -38,7 +38,8 @@ func (r *returnedUpdates) add(id roundID, delta []float32) {
 
 // checkAccounts checks that every round has one outcome, and that a committed one has its true staleness.
 func (s *swarmLab) checkAccounts(r *record.Loaded) error {
-	if s.plan.Extends && strings.Contains(s.plan.Sets[0], "script_rounds") { // the round in which a script had nothing left to train has no row
+	// The round in which a script had nothing left to train has no row.
+	if s.plan.Extends && strings.Contains(s.plan.Sets[0], "script_rounds") {
 		return nil
 	}
 	outcomes, newest := map[roundID]int{}, map[int]uint64{}
