@@ -96,14 +96,18 @@ func (d *crashDetector) replaceLeader(ctx context.Context, leader raft.ServerID,
 		}
 		if 2*(len(answers)+1) > len(voters) && time.Since(began) >= time.Duration(rank)*m.estimateElectionTime() &&
 			d.filter.mayCampaign(own) && d.isFollowerIn(term) {
-			campaign := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 			select {
-			case d.filter.rpcs <- raft.RPC{Command: campaign, RespChan: make(chan raft.RPCResponse, 1)}:
+			case d.filter.rpcs <- newCampaignRPC():
 			case <-ctx.Done():
 			}
 			return
 		}
 	}
+}
+
+func newCampaignRPC() raft.RPC {
+	campaign := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	return raft.RPC{Command: campaign, RespChan: make(chan raft.RPCResponse, 1)}
 }
 
 func listVoters(r *raft.Raft) []raft.Server {

@@ -25,7 +25,7 @@ type diskStore struct {
 	writeLatency  latencyTracker
 	timedOutWrite *abandonedWrite // a write for which the leader has stopped waiting, or nil
 	// snapshotEntry stands in for the last entry of a snapshot from the leader, if the log
-	// continues after the snapshot with entries of an earlier term. Otherwise it is nil.
+	// contradicted that snapshot. The entries before it are hidden, since they may be of a lost term.
 	snapshotEntry atomic.Pointer[raft.Log]
 
 	mu         sync.Mutex
@@ -50,7 +50,8 @@ func (d *diskStore) reconcileAndOpenVotes(folder string) (*raftlog.Votes, error)
 		return nil, fmt.Errorf("%w: %s: entries %d to %d are missing", raftlog.ErrDamaged, folder, snapshot.Index+1, first-1)
 	}
 	d.exposeSnapshotLastEntry(snapshot)
-	if last < snapshot.Index { // the node crashed after installing a snapshot, before deleting the older log
+	// The node may have crashed after installing a snapshot, before deleting the older log.
+	if last < snapshot.Index || last == snapshot.Index && d.snapshotEntry.Load() != nil {
 		if err := d.DeletePrefix(last); err != nil {
 			return nil, err
 		}
@@ -74,22 +75,26 @@ func (d *diskStore) newestSnapshot() (raft.SnapshotMeta, error) {
 	return *all[0], nil
 }
 
-// exposeSnapshotLastEntry sets snapshotEntry if the log continues after the snapshot with an
-// earlier term. A partitioned leader has entries that no other node has, and they may extend past
+// exposeSnapshotLastEntry sets snapshotEntry if the log contradicts the snapshot.
+// A partitioned leader has entries that no other node has, and they may extend past
 // the snapshot that it receives from the next leader. Raft (1.8) then looks up the snapshot's last
 // entry in the log, finds another entry or none, rejects the following entries, and receives the
 // snapshot again forever. Given the snapshot's own last entry, raft replaces the conflicting
 // entries as usual.
 func (d *diskStore) exposeSnapshotLastEntry(snapshot raft.SnapshotMeta) {
-	var next raft.Log
-	if d.Log.GetLog(snapshot.Index+1, &next) == nil && next.Term < snapshot.Term {
+	var last, next raft.Log
+	if d.Log.GetLog(snapshot.Index, &last) == nil && last.Term != snapshot.Term ||
+		d.Log.GetLog(snapshot.Index+1, &next) == nil && next.Term < snapshot.Term {
 		d.snapshotEntry.Store(&raft.Log{Index: snapshot.Index, Term: snapshot.Term, Type: raft.LogNoop})
 	}
 }
 
 // GetLog reads an entry.
 func (d *diskStore) GetLog(index uint64, into *raft.Log) error {
-	if last := d.snapshotEntry.Load(); last != nil && last.Index == index {
+	if last := d.snapshotEntry.Load(); last != nil && index <= last.Index {
+		if index < last.Index {
+			return raft.ErrLogNotFound
+		}
 		*into = *last
 		return nil
 	}
@@ -250,13 +255,16 @@ func (d *diskStore) DeleteRange(first, last uint64) error {
 		d.exposeSnapshotLastEntry(snapshot)
 		return d.DeletePrefix(min(last, snapshot.Index))
 	}
-	d.snapshotEntry.Store(nil)
 	if err == nil {
 		d.refreshCommitIndex()
 		err = d.rollBackAbandonedWrite()
 	}
 	if err == nil {
 		err = d.DeleteSuffix(first)
+	}
+	// Only whole files are deleted, so the hidden entries can go only now that their file ends with them.
+	if hidden := d.snapshotEntry.Load(); err == nil && hidden != nil {
+		err = d.DeletePrefix(hidden.Index)
 	}
 	if err != nil {
 		d.onError(err)

@@ -81,5 +81,26 @@
 //
 // New entries are sent as raw bytes on dedicated connections (pipeline.go). All other RPCs use the
 // library's transport, to avoid reimplementing it. A follower that is behind gets its entries as one
-// stream, with timeouts that grow with their bytes (catchup.go).
+// stream, with timeouts that grow with their bytes (catchup.go). If its acknowledgements are lost, the
+// leader asks how far it has come (logmatch.go). MemoryNetwork has no such stream, so
+// tcpfaults_test.go tests replication over TCP.
+//
+// # Undocumented behaviours of the library
+//
+// This package is frozen. It relies on five behaviours that hashicorp/raft 1.8.0 does not document,
+// and must not come to rely on more. Each has a test that fails if the library changes:
+//
+//  1. A reload that shortens the heartbeat timeout, even by a nanosecond, fires the timers of a
+//     leader and of a follower (fireTimers; TestRaftFiresTimersOnAReload).
+//  2. A TimeoutNow request without a sender starts an election without a pre-vote (newCampaignRPC;
+//     TestRaftCampaignsOnAnyTimeoutNow).
+//  3. A leader steps down on a heartbeat of its own term (newStepDownRPC;
+//     TestRaftYieldsToAHeartbeatOfItsOwnTerm).
+//  4. Raft takes a follower's progress from the request as the transport has rewritten it
+//     (sendBacklog, fillRequest, appendOrSkipEntries; TestRaftReadsTheRequestAfterSendingIt).
+//  5. Raft waits for a transport that retries, keeps sending heartbeats, and does not back off
+//     afterwards (electionFilter.AppendEntries; TestRaftWaitsForATransportThatRetries).
+//
+// TestRaftVersionIsPinned fails for any other version. Before an upgrade, compare the library's changes
+// with this list and the workarounds above, and run this package's tests with WEIR_TESTS=full.
 package quorum

@@ -18,6 +18,8 @@ type followerState struct {
 	answerTime  time.Time
 	lastIndex   uint64    // the end of the follower's log at answerTime
 	failureTime time.Time // when the newest failed heartbeat was sent
+	// refusedProbe has the leader's term and the index of a failed findLaterMatch, which need not be repeated.
+	refusedProbe logPosition
 }
 
 func (t *followerTable) findState(node string) followerState {
@@ -52,7 +54,7 @@ func (e *electionFilter) AppendEntries(id raft.ServerID, at raft.ServerAddress, 
 ) error {
 	for {
 		sent := time.Now()
-		err := e.Network.AppendEntries(id, at, c, r)
+		err := e.appendOrSkipEntries(raft.Server{ID: id, Address: at}, c, r)
 		if err == nil {
 			e.membership.followers.updateState(id, func(f *followerState) { f.answerTime, f.lastIndex = time.Now(), r.LastLog })
 			return nil

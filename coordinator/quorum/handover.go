@@ -35,9 +35,13 @@ func (s *Server) hasReachableVoter() bool {
 // stepDown does what the end of the lease would do later: pending proposals fail, and the followers'
 // crashDetectors hold an election. Raft has no call for it, but yields to any heartbeat of its own term.
 func (s *Server) stepDown(term uint64) {
-	heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}
 	select {
-	case s.electionFilter.rpcs <- raft.RPC{Command: heartbeat, RespChan: make(chan raft.RPCResponse, 1)}:
+	case s.electionFilter.rpcs <- newStepDownRPC(term):
 	case <-time.After(s.membership.estimateElectionTime()): // raft waits for the disk
 	}
+}
+
+func newStepDownRPC(term uint64) raft.RPC {
+	heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}
+	return raft.RPC{Command: heartbeat, RespChan: make(chan raft.RPCResponse, 1)}
 }

@@ -27,6 +27,8 @@ type Network interface {
 	setMembership(m *membership)
 	// exchange sends a handshake request to a member's node and returns the reply.
 	exchange(ctx context.Context, to Member, c handshakeRequest) (handshakeReply, error)
+	// interruptRPCs makes long RPCs fail in both directions, because raft's shutdown waits for them.
+	interruptRPCs()
 }
 
 // membership holds a node's view of the cluster: its own identity, the other members, and the state

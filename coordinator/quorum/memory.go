@@ -113,6 +113,9 @@ func (e *MemoryEndpoint) setMembership(m *membership) {
 	e.membership = m
 }
 
+// interruptRPCs has nothing to do: every RPC in memory has a short timeout.
+func (*MemoryEndpoint) interruptRPCs() {}
+
 var errUnreachable = errors.New("the node is unreachable")
 
 func (e *MemoryEndpoint) exchange(_ context.Context, to Member, c handshakeRequest) (handshakeReply, error) {

@@ -87,6 +87,8 @@ func (p *TCPNetwork) setMembership(m *membership) {
 	close(p.stream.membershipReady)
 }
 
+func (p *TCPNetwork) interruptRPCs() { p.stream.raftConns.closeConns() }
+
 func (p *TCPNetwork) exchange(ctx context.Context, to Member, c handshakeRequest) (handshakeReply, error) {
 	conn, r, err := p.stream.connect(ctx, to, &c)
 	if err != nil {
@@ -131,6 +133,7 @@ type streamLayer struct {
 	closeOnce       sync.Once     // guards the closing of closed
 	membershipReady chan struct{} // closed once membership is set
 	membership      *membership
+	raftConns       connSet
 
 	mu             sync.Mutex
 	loggedRefusals map[string]bool // reasons for refusal that have been logged
@@ -222,7 +225,7 @@ func (s *streamLayer) logRefusal(why string) {
 func (s *streamLayer) Accept() (net.Conn, error) {
 	select {
 	case conn := <-s.acceptedConns:
-		return conn, nil
+		return s.raftConns.trackConn(conn), nil
 	case <-s.closed:
 		return nil, net.ErrClosed
 	}
@@ -236,7 +239,11 @@ func (s *streamLayer) Close() error {
 
 // Dial connects raft to another server.
 func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return s.dial(address, timeout, false)
+	conn, err := s.dial(address, timeout, false)
+	if err != nil {
+		return nil, err
+	}
+	return s.raftConns.trackConn(conn), nil
 }
 
 // dial connects to another server, for a pipeline of entries or for raft's own transport.

@@ -306,7 +306,9 @@ func (s *Server) Close() error {
 	var err error
 	if s.raft != nil {
 		s.pendingBarriers.Wait()
-		err = s.raft.Shutdown().Error()
+		shutdown := s.raft.Shutdown()
+		s.cfg.Network.interruptRPCs()
+		err = shutdown.Error()
 	}
 	if s.electionFilter != nil {
 		s.electionFilter.close()
