@@ -160,6 +160,9 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 	if t := report.MeasureThroughput(l); t != nil {
 		fmt.Fprintf(out, "  %-19s %s\n", "throughput", t.Describe())
 	}
+	for _, phrase := range toPlainText(report.DescribeCostlyIncidents(l)) {
+		fmt.Fprintf(out, "  %-19s %s\n", "an incident cost", display.ReplaceUnprintable(phrase))
+	}
 	if c, err := report.Compare([]*record.Loaded{l}, nil); err == nil && c.Runs[0].DescribeBottleneck() != "" {
 		fmt.Fprintf(out, "  %-19s %s\n", "waited", c.Runs[0].DescribeBottleneck())
 		if command := formatPredictCommand(j, l); command != "" {

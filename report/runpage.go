@@ -41,7 +41,7 @@ func singleRunPage(l loadedRun, c Comparison) page {
 		Kicker: fmt.Sprintf("weir · %s · %s · seed %d", kind, plural(uint64(s.Clients), "client"), s.Seed),
 		Title:  s.Name,
 		Alert:  l.statusAlert(),
-		Lede: slices.Concat(c.Runs[0].DescribeCauses(), l.withSitesHeadline(l.summarySentences(c)),
+		Lede: slices.Concat(describeIncidents(l.Loaded), c.Runs[0].DescribeCauses(), l.withSitesHeadline(l.summarySentences(c)),
 			l.describeEmulation(), describeData([]loadedRun{l})),
 		Figures: l.keyStatistics(),
 		Sections: slices.Insert(sections, page{Sections: sections}.CountLeadingSections(),
