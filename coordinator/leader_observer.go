@@ -109,6 +109,7 @@ func (o *machineObserver[T]) collectMembershipEvents() (events []record.Event) {
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		switch old, current := before[name], o.sessions.workers[name]; {
 		case current != nil && current.process == old.process:
+		case current != nil && old.isRestored: // the process ended under an earlier leader, perhaps as planned
 		case old.leftGracefully:
 			events = append(events, record.Event{Kind: record.WorkerLeft, Machine: name})
 		default:

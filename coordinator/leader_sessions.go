@@ -27,21 +27,22 @@ type workerSession struct {
 	isRestored                bool          // the session is from the log, and this leader has had no heartbeat yet
 	leftGracefully            bool          // the worker announced a graceful shutdown
 	clients                   []uint32
-	hasFinishedClients        bool          // see Hello.Exhausted
-	hasJoined                 bool          // this leader has answered a heartbeat of this process
-	isDraining                bool          // the worker is shutting down
-	joinedAt                  time.Duration // lease-clock time at which this process joined the running run; 0 if it has kept running
-	lacksFinalModel           bool          // from Hello.LacksFinalModel
-	problemDigest             string        // from Hello.Problem
-	fastestStepNanos          float64       // from Hello.Step
-	diskError                 string        // from Hello.DiskError
-	transferTime              time.Duration // network time of the worker's newest round; 0 if unknown
-	nanosSinceJoin            atomic.Int64  // from Hello.Joined; read by other goroutines
-	heedsRepeatedAcks         bool          // the worker does not resend an update while the leader acknowledges it
-	isV3Worker                atomic.Bool   // see ledger.Command.FromV3Worker; read by other goroutines
-	lastReplyTime             int64         // Sync.Time of the last reply
-	lastRejectedProcess       string        // the last process rejected for claiming this session's name or clients
-	unreportedRejectedProcess string        // a rejected process that has not yet been reported to this worker
+	hasFinishedClients        bool             // see Hello.Exhausted
+	hasJoined                 bool             // this leader has answered a heartbeat of this process
+	isDraining                bool             // the worker is shutting down
+	joinedAt                  time.Duration    // lease-clock time at which this process joined the running run; 0 if it has kept running
+	lacksFinalModel           bool             // from Hello.LacksFinalModel
+	problemDigest             string           // from Hello.Problem
+	fastestStepNanos          float64          // from Hello.Step
+	diskError                 string           // from Hello.DiskError
+	delays                    *protocol.Delays // from Hello.Delays; nil if the worker's release reports none
+	transferTime              time.Duration    // network time of the worker's newest round; 0 if unknown
+	nanosSinceJoin            atomic.Int64     // from Hello.Joined; read by other goroutines
+	heedsRepeatedAcks         bool             // the worker does not resend an update while the leader acknowledges it
+	isV3Worker                atomic.Bool      // see ledger.Command.FromV3Worker; read by other goroutines
+	lastReplyTime             int64            // Sync.Time of the last reply
+	lastRejectedProcess       string           // the last process rejected for claiming this session's name or clients
+	unreportedRejectedProcess string           // a rejected process that has not yet been reported to this worker
 }
 
 // hasClientData reports whether the worker can evaluate on a client's data. An exhausted client trains
@@ -218,6 +219,14 @@ func (t *sessionTable) isLeaseExpired(w *workerSession) bool {
 // isUnresponsive reports whether w has missed several heartbeats in a row.
 func (t *sessionTable) isUnresponsive(w *workerSession) bool {
 	return t.leaseClock.now-w.lastHeartbeat >= unresponsiveTimeout
+}
+
+// readDelays returns what w has lately reported of its rounds, or nil if its reports cannot tell.
+func (t *sessionTable) readDelays(w *workerSession) *protocol.Delays {
+	if t.isUnresponsive(w) || !w.hasJoined {
+		return new(protocol.Delays)
+	}
+	return w.delays
 }
 
 // restoreSessionsLocked rebuilds the worker sessions from the replicated state at the start of a

@@ -157,6 +157,9 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	returned := w.wasUnresponsive || l.sessions.isUnresponsive(w)
 	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.sessions.leaseClock.now, false, h.Step, h.Problem
 	w.isRestored, w.hasJoined, w.diskError = false, true, problem.Brief(h.DiskError)
+	if semantics.Has(h.Rules, semantics.ReportedDelays) {
+		w.delays = new(h.Delays)
+	}
 	w.nanosSinceJoin.Store(h.Joined)
 	if w.lacksFinalModel = h.LacksFinalModel; state.Problem != nil {
 		s.Frozen = state.Problem.FrozenDigest
@@ -283,7 +286,7 @@ func (l *leader[T]) checkOverdueRounds() {
 		l.n.alarms.CheckOpenRound(alarms.OpenRound{
 			Client: l.sessions.lastCheckedClient, Worker: worker, Last: last,
 			Works:   l.sessions.lastDownloadRoundByClient[l.sessions.lastCheckedClient] >= clientState.Seq,
-			Waiting: s.Ledger.Gathered(), DiskError: host.diskError,
+			Waiting: s.Ledger.Gathered(), DiskError: host.diskError, Delays: l.sessions.readDelays(host),
 		}, now)
 	}
 }

@@ -114,12 +114,21 @@ type Hello struct {
 	IsDraining bool `json:",omitzero"`
 	// DiskError is the system's reason while the worker cannot write a client's state, which holds up the client's update.
 	DiskError string `json:",omitzero"`
+	// Delays is zero up to release 0.6.0.
+	Delays Delays `json:",omitzero"`
 	// LacksFinalModel asks the nodes not to exit before this worker has the run's final model.
 	LacksFinalModel bool `json:",omitzero"`
 	// Table asks for the run's schema (Sync.Schema), and does not register the worker.
 	Table *problem.TableSummary `json:",omitzero"`
 	// Group is set in a run with secure aggregation.
 	Group *GroupMember `json:",omitzero"`
+}
+
+// Delays is what a worker has measured of its open rounds, so that the leader need not guess why one is overdue.
+type Delays struct {
+	TrainingSeconds int  `json:",omitzero"` // the longest time that a round has been with the trainer
+	DownloadSeconds int  `json:",omitzero"` // the longest time that a round has waited for its model
+	IsRetrying      bool `json:",omitzero"` // a round has failed, and is being repeated
 }
 
 // Covers reports whether a client is in the range of IDs that this heartbeat describes.

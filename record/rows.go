@@ -167,7 +167,7 @@ type LostRound struct {
 	Client int     `json:"client"`
 	Seq    uint64  `json:"seq"`
 	Ended  float64 `json:"ended"`
-	Reason string  `json:"reason"` // absent, excluded or cancelled
+	Reason string  `json:"reason"` // absent, excluded, cancelled, or finished: the client had nothing left to train
 }
 
 // Unfinished is a client's round that was still in progress when the run ended.

@@ -26,15 +26,16 @@ func (all *LostRounds) add(client uint32, seq uint64, now int64, reason string) 
 	*all = append(*all, record.LostRound{Client: int(client), Seq: seq, Ended: toSeconds(now), Reason: reason})
 }
 
-// recordLeave adds the round that a command is about to make void. A client that has nothing left to
-// train has lost none.
+// recordLeave adds the round that a command is about to make void.
 func (all *LostRounds) recordLeave(c *ledger.Command, l *ledger.Ledger) {
-	if c.Kind != ledger.Leave || l.Stopped() != "" || isExhaustion(c.Why) {
+	if c.Kind != ledger.Leave || l.Stopped() != "" {
 		return
 	}
 	reason := "absent"
 	if strings.HasPrefix(c.Why, ledger.LeftExcluded) {
 		reason = "excluded"
+	} else if isExhaustion(c.Why) {
+		reason = "finished"
 	}
 	if round := l.Standing(c.Client); round.Awaited {
 		all.add(c.Client, round.Seq, c.Time, reason)

@@ -27,6 +27,9 @@ type Config struct {
 	Print     func(string)  // receives each line that the program prints, in addition to the log; may be nil
 	Warn      func(error)   // receives warnings, such as of rounds that seem to hang; may be nil
 
+	// BacksOff restarts a process for about a minute if it has trained before, and now fails to start.
+	BacksOff bool
+
 	// HonoursThreadLimits keeps the threads within what OMP_NUM_THREADS and the like allow.
 	HonoursThreadLimits bool
 

@@ -23,6 +23,7 @@ const earlyEndMessage = "the script has ended before the run"
 
 // scriptProgress is what one process of a script has done. Only its reader writes it.
 type scriptProgress struct {
+	hasTrained     bool
 	startsOver     bool // see modelDescription
 	steps          int  // of all its rounds
 	lastRoundSteps int
@@ -32,7 +33,7 @@ type scriptProgress struct {
 func (p *scriptProgress) recordResponse(a *response) {
 	switch a.Op {
 	case "done":
-		p.steps, p.lastRoundSteps = p.steps+a.Steps, a.Steps
+		p.steps, p.lastRoundSteps, p.hasTrained = p.steps+a.Steps, a.Steps, true
 	case "failed":
 		p.failure = a
 	}
@@ -46,8 +47,8 @@ type crashLoop struct {
 	atPlace  int    // consecutive failures at this place
 }
 
-// record notes how a process has ended, and returns an error if it keeps ending in that way.
-func (l *crashLoop) record(p scriptProgress, exitErr *Error, client int, isUnlimited bool) *Error {
+// recordExit notes how a process has ended, and returns an error if it keeps ending in that way.
+func (l *crashLoop) recordExit(p scriptProgress, exitErr *Error, client int, isUnlimited bool) *Error {
 	cause, now, limit := exitErr, crashLoop{from: p.steps, to: p.steps + p.lastRoundSteps}, maxCrashesInOneRound
 	if a := p.failure; a != nil {
 		fields := strings.SplitN(a.Error, ": ", 3) // the message may have numbers that vary

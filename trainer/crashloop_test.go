@@ -41,7 +41,7 @@ func TestCrashLoop(t *testing.T) {
 		got := 0
 		for i := 1; i <= 30 && got == 0; i++ {
 			p := c.end(i)
-			if err := loop.record(p, &Error{What: "was killed", Details: "its log"}, 2, c.isUnlimited); err != nil {
+			if err := loop.recordExit(p, &Error{What: "was killed", Details: "its log"}, 2, c.isUnlimited); err != nil {
 				got = i
 				if !errors.Is(err, ErrUnsupported) || strings.Contains(err.Error(), "its traceback") != (p.failure != nil) {
 					t.Errorf("%s: %v", c.name, err)

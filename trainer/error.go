@@ -23,11 +23,15 @@ type Error struct {
 	retryable bool // another process may succeed
 	fatal     bool // the error ends the process and the whole pool
 
+	isException bool // the program itself has reported the error
 	unsupported bool // the program reported the error for no slot, which aborts the run
 }
 
 // Is reports whether the error matches ErrUnsupported.
 func (e *Error) Is(target error) bool { return e.unsupported && target == ErrUnsupported }
+
+// mayPass reports whether the cause may lie outside the program: it has crashed, or raised an exception.
+func (e *Error) mayPass() bool { return e.retryable || e.isException }
 
 // Error returns the summary line, followed by the indented details.
 func (e *Error) Error() string {
@@ -45,7 +49,7 @@ func newProtocolError(format string, args ...any) *Error {
 
 // toError converts the error that a program reported.
 func (c *reportedError) toError() *Error {
-	return &Error{What: "failed: " + c.Error, Details: c.Traceback}
+	return &Error{What: "failed: " + c.Error, Details: c.Traceback, isException: true}
 }
 
 // toError converts the error that a program reported. An error for slot -1 aborts the run.

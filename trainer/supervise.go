@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"weir/internal/retry"
 	"weir/problem"
 )
 
@@ -19,27 +20,33 @@ func (p *pool) superviseProcess(number int) {
 	runtime.LockOSThread() // see childproc.Start
 	defer runtime.UnlockOSThread()
 	var loop crashLoop
-	for failures := 0; ; {
+	var backoff retry.Backoff
+	for failures, hasTrained := 0, false; ; {
 		s, exitErr := p.runProcess(number)
 		if s != nil && s.hasFinalModel.Load() {
 			return
 		}
 		if s != nil && s.ready {
-			failures = 0
-			if err := loop.record(s.progress, exitErr, number, p.run.IsUnlimited); err != nil {
+			failures, backoff, hasTrained = 0, retry.Backoff{}, hasTrained || s.progress.hasTrained
+			if err := loop.recordExit(s.progress, exitErr, number, p.run.IsUnlimited); err != nil {
 				p.shutDown(err)
 			}
 		} else {
 			failures++
 		}
 		cannotStart := p.isUndescribed() && (s == nil || !s.killed) // the program itself cannot start
-		if cannotStart || !exitErr.retryable || failures > p.config.Retries {
+		delay, shouldRetry := baseRestartDelay<<failures>>1, !cannotStart && exitErr.retryable && failures <= p.config.Retries
+		if !shouldRetry && p.config.BacksOff && hasTrained && failures > 0 && exitErr.mayPass() {
+			delay, shouldRetry = backoff.RecordFailure(time.Now())
+			p.warnOnce("restarts", "restarting the trainer for up to a minute, because %s", problem.Brief(exitErr.Error()))
+		}
+		if !shouldRetry {
 			p.shutDown(exitErr)
 		}
 		select {
 		case <-p.done:
 			return
-		case <-time.After(baseRestartDelay << failures >> 1):
+		case <-time.After(delay):
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"weir/client"
 	"weir/problem"
+	"weir/protocol"
 	"weir/vec"
 )
 
@@ -47,6 +48,7 @@ type hostedClient[T vec.Float] struct {
 	inModelQueue bool      // the client is in worker.awaitingModel
 
 	lastFailure *problem.Failure // why the last round failed, or nil
+	retrier     roundRetrier
 
 	// Statistics for the next report.
 	blockedTime     time.Duration
@@ -61,6 +63,7 @@ type activeRound[T vec.Float] struct {
 	base            *modelVersion[T] // nil until acquired
 	baseReadyAt     time.Time        // when the base counts as acquired; emulated links delay this
 	downloadedBytes int
+	queuedAt        time.Time          // when the round last entered the pool
 	inPool          bool               // the round is in the pool
 	cancel          context.CancelFunc // cancels the training
 }
@@ -92,4 +95,16 @@ func (c *hostedClient[T]) updateBlockedTime(now time.Time) {
 	if c.isBlocked(now) {
 		c.blockedSince = now
 	}
+}
+
+// addDelays tells a heartbeat what the client's round is waiting for.
+func (c *hostedClient[T]) addDelays(d *protocol.Delays, now time.Time) {
+	switch r := c.round; {
+	case r == nil:
+	case r.inPool:
+		d.TrainingSeconds = max(d.TrainingSeconds, int(now.Sub(r.queuedAt).Seconds()))
+	case c.isAwaitingModel():
+		d.DownloadSeconds = max(d.DownloadSeconds, int(now.Sub(r.startedAt).Seconds()))
+	}
+	d.IsRetrying = d.IsRetrying || !c.retrier.nextAttempt.IsZero()
 }

@@ -83,6 +83,10 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 			Cycle: w.emulator.expectedCycleNanosByClient[c.id], Held: c.lastRoundWithBaseModel,
 		})
 	}
+	now := time.Now()
+	for _, c := range w.clients {
+		c.addDelays(&hello.Delays, now)
+	}
 	for _, id := range w.excludedClients {
 		if hello.Covers(id) {
 			hello.Excluded = append(hello.Excluded, id)

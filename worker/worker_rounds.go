@@ -40,8 +40,11 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 	case now.Before(r.baseReadyAt):
 		w.wakeups.wakeClientAt(c, r.baseReadyAt)
 		return
+	case now.Before(c.retrier.nextAttempt):
+		w.wakeups.wakeClientAt(c, c.retrier.nextAttempt)
+		return
 	}
-	r.inPool = true
+	r.inPool, r.queuedAt = true, now
 	if c.lastRoundWithBaseModel = c.Working; w.requiresExactBaseVersion {
 		w.heartbeats.expedite() // the whole run waits until this client has its base
 	}
@@ -139,6 +142,9 @@ func (w *worker[T]) handleJobResult(t *roundJob[T]) error {
 		return w.discardRound(c, t)
 	}
 	if t.err == nil && !c.isEncodingUpdate {
+		if w.retryRound(c, t) {
+			return w.advanceClient(c)
+		}
 		w.emulator.countOverlap(c, t)
 		if c.recordSpeed(t); t.masked.pending != nil {
 			return w.beginOffer(c, t)
@@ -228,6 +234,7 @@ func (w *worker[T]) finishJob(t *roundJob[T]) error {
 	c.Made(t.update)
 	if !isVoid {
 		c.State = t.report.State
+		c.retrier.recordSuccess()
 	}
 	if t.report.IsLast {
 		w.markFinished(c)

@@ -77,6 +77,7 @@ type taskRunner[T vec.Float] struct {
 	models     *modelCache[T]
 	downloader *downloader[T]
 	stateStore *stateStore
+	retrier    evaluationRetrier
 
 	current      protocol.Task // the latest task from the leader
 	running      protocol.Task // the task in progress; zero if there is none
@@ -89,7 +90,7 @@ type taskRunner[T vec.Float] struct {
 func (r *taskRunner[T]) newJob(result protocol.Result) *taskJob[T] {
 	return &taskJob[T]{
 		cfg: r.cfg, trainerLog: r.trainerLog, problem: r.problem, vectors: r.models.vectors, reader: r.downloader.reader,
-		stateStore: r.stateStore, leaderHeartbeatAtStart: r.leader.heartbeat, subjects: r.leader.subjects, result: result,
+		stateStore: r.stateStore, retrier: &r.retrier, leaderHeartbeatAtStart: r.leader.heartbeat, subjects: r.leader.subjects, result: result,
 	}
 }
 
@@ -150,6 +151,7 @@ type taskJob[T vec.Float] struct {
 	vectors    *vectorPool[T]
 	reader     *modelReader[T]
 	stateStore *stateStore
+	retrier    *evaluationRetrier
 
 	clients                []*hostedClient[T] // the job reads only their IDs
 	leaderHeartbeatAtStart protocol.Beat      // the leader's heartbeat when the task began
@@ -212,8 +214,25 @@ func (a *taskJob[T]) evaluate(ctx context.Context, base *modelVersion[T]) error 
 			return nil
 		}
 	}
+	mayRetry := (a.leaderHeartbeatAtStart.Evaluated > 0 || a.retrier.hasSucceeded) && allowsRetries(&a.cfg.Run)
+	err := a.retrier.runEvaluation(ctx, a.trainerLog, mayRetry, func() error { return a.measureModel(ctx, x) })
+	var failure *problem.Failure
+	switch {
+	case ctx.Err() != nil: // the worker is shutting down
+		return nil
+	case errors.As(err, &failure): // the leader decides whether the run continues
+		a.trainerLog.Error(fmt.Sprintf("the evaluation of version %d failed", a.result.Task.Evaluate-1), zap.Error(err))
+		a.result.Metrics, a.result.Samples, a.result.Failure = nil, nil, a.cfg.Rules.describeFailure(failure)
+	case err != nil:
+		return fmt.Errorf("evaluating version %d: %w", a.result.Task.Evaluate-1, err)
+	}
+	a.sendResult(ctx)
+	return nil
+}
+
+// measureModel puts the metrics of x into the result.
+func (a *taskJob[T]) measureModel(ctx context.Context, x []T) (err error) {
 	each := problem.Parallel(a.cfg.Cores)
-	var err error
 	if a.cfg.Run.Evaluate.By == "clients" {
 		var all []problem.Own
 		all, err = problem.Validate(ctx, a.problem, a.prepareValidations(a.result.Task.Evaluate-1), x, each)
@@ -230,18 +249,7 @@ func (a *taskJob[T]) evaluate(ctx context.Context, base *modelVersion[T]) error 
 		a.result.Metrics, a.result.Counts, err = problem.EvaluateWithCounts(ctx, a.problem, a.result.Task.Evaluate-1, x, each)
 		a.result.Counts = a.discloseCounts(a.result.Counts)
 	}
-	var failure *problem.Failure
-	switch {
-	case ctx.Err() != nil: // the worker is shutting down
-		return nil
-	case errors.As(err, &failure): // the leader decides whether the run continues
-		a.trainerLog.Error(fmt.Sprintf("the evaluation of version %d failed", a.result.Task.Evaluate-1), zap.Error(err))
-		a.result.Metrics, a.result.Samples, a.result.Failure = nil, nil, a.cfg.Rules.describeFailure(failure)
-	case err != nil:
-		return fmt.Errorf("evaluating version %d: %w", a.result.Task.Evaluate-1, err)
-	}
-	a.sendResult(ctx)
-	return nil
+	return err
 }
 
 // downloadVersion downloads the version to evaluate into x. Only the leader is sure to keep it.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weir/coordinator/web"
+	"weir/protocol"
 	"weir/report/chart"
 )
 
@@ -145,8 +146,33 @@ type OpenRound struct {
 	Last    time.Duration // duration of the client's last round according to the log; 0 if unknown
 	Waiting int           // updates that are already waiting in the open window
 
-	DiskError string // why the worker cannot write its clients' states, or ""
+	DiskError string           // why the worker cannot write its clients' states, or ""
+	Delays    *protocol.Delays // nil for a worker of a release that reports none
 }
+
+// describeDelay says what an overdue round is doing, and what to do about it. The round's time may have
+// passed in an outage, so a cause needs the worker's own measurement of at least half of it.
+func (o *OpenRound) describeDelay(elapsed time.Duration, hasTrainer bool) (text, next string) {
+	training, download := elapsed, elapsed
+	if d := o.Delays; d != nil {
+		training, download = time.Duration(d.TrainingSeconds)*time.Second, time.Duration(d.DownloadSeconds)*time.Second
+	}
+	duration := elapsed.Round(time.Second).String()
+	switch {
+	case !o.Works && download >= elapsed/2:
+		return "has been waiting for the model for " + duration, "check the network link of " + o.Worker
+	case o.Works && training >= elapsed/2 && hasTrainer:
+		return "has been training for " + duration,
+			"if its trainer hangs, kill that process to restart the round; problem.timeout does this automatically"
+	case o.Works && training >= elapsed/2:
+		return "has been training for " + duration, "check the machine of " + o.Worker
+	case o.isRetried():
+		return "has been retrying after errors for " + duration, "see the log of " + o.Worker
+	}
+	return "has not delivered its round for " + duration, "check the machine and the network link of " + o.Worker
+}
+
+func (o *OpenRound) isRetried() bool { return o.Delays != nil && o.Delays.IsRetrying }
 
 // ClearHungAlarm clears the alarms about a client's open round.
 func (a *Board) ClearHungAlarm(id uint32) {
@@ -174,15 +200,8 @@ func (a *Board) CheckOpenRound(o OpenRound, now time.Duration) {
 	}
 	r.wasOverdue = true
 	who := fmt.Sprintf("client %d on %s", o.Client, o.Worker)
-	text := who + " has been training for " + elapsed.Round(time.Second).String()
-	next := "check the machine of " + o.Worker
-	switch {
-	case !o.Works:
-		text = who + " has been waiting for the model for " + elapsed.Round(time.Second).String()
-		next = "check the network link of " + o.Worker
-	case a.cfg.Uses("problem.timeout"):
-		next = "if its trainer hangs, kill that process to restart the round; problem.timeout does this automatically"
-	}
+	text, next := o.describeDelay(elapsed, a.cfg.Uses("problem.timeout"))
+	text = who + " " + text
 	switch {
 	case r.completedRounds > 0:
 		text += ", usually " + chart.Time(float64(r.meanRoundSeconds))
@@ -192,7 +211,7 @@ func (a *Board) CheckOpenRound(o OpenRound, now time.Duration) {
 		text += " in its first round, and the others' rounds take up to " + chart.Time(a.longestRound.Seconds())
 	}
 	delete(a.blockingClients, o.Client)
-	if o.Waiting > 0 && now-a.lastCommitTime >= limit { // the run is stalled
+	if o.Waiting > 0 && now-a.lastCommitTime >= limit && !o.isRetried() { // the run is stalled; retries end by themselves
 		text += fmt.Sprintf("; %d other clients are waiting for it", o.Waiting)
 		a.blockingClients[o.Client] = who
 	}

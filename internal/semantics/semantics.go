@@ -192,6 +192,8 @@ const (
 	ChangingSizes Behaviour = Release070
 	// CompleteEvaluations lets only an evaluation by all clients stop the run, whether or not they have their own data.
 	CompleteEvaluations Behaviour = Release070
+	// ReportedDelays has a heartbeat say how long its rounds have trained, or waited for their model.
+	ReportedDelays Behaviour = Release070
 	// AbsentScriptsAreNamed warns in the summary of scripts that may have missed the final model.
 	AbsentScriptsAreNamed Behaviour = Release070
 )

@@ -34,7 +34,7 @@ type Config struct {
 	Devices     []string      `yaml:"devices" doc:"GPUs, named as in CUDA_VISIBLE_DEVICES; assigned to the processes round-robin, or divided among jobs of several ranks"`
 	Timeout     kind.Duration `yaml:"timeout" doc:"timeout of a round or evaluation, after which the process is considered hung and is replaced; 0 is no limit"`
 	ExitTimeout kind.Duration `yaml:"exit_timeout" before:"10m0s" doc:"timeout for the code after a script's loop, such as a test pass or saving the model; a script that takes longer is terminated"`
-	Retries     int           `yaml:"retries" range:"[0,1000]" doc:"retries of a round whose process crashed or hung"`
+	Retries     int           `yaml:"retries" range:"[0,1000]" doc:"retries of a round whose process crashed or hung; 0 also turns off the minute for which a cluster retries after errors"`
 }
 
 func init() {
@@ -117,7 +117,8 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 	run.Start = start.Tensors
 	trainerConfig := trainer.Config{
 		Command: c.Command, Dir: string(c.Folder), Processes: c.Processes, Threads: c.Threads, Devices: c.Devices,
-		Timeout: time.Duration(c.Timeout), Retries: c.Retries, Logs: r.Logs, Print: r.Print, Warn: r.Warn,
+		Timeout: time.Duration(c.Timeout), Retries: c.Retries, BacksOff: r.Cluster && c.Retries > 0,
+		Logs: r.Logs, Print: r.Print, Warn: r.Warn,
 		Isolate: c.Isolate && len(r.Attached) == 0, Hosted: r.Hosted, Env: append(trainerEnv(), r.Env...),
 		ExitTimeout:         time.Duration(c.ExitTimeout),
 		HonoursThreadLimits: c.Threads == 0 && semantics.Has(r.Rules.Number(), semantics.ExportedThreadLimits),

@@ -16,6 +16,7 @@ from tiers import IS_FULL
 WEIR = os.environ.get("WEIR_BINARY", "weir")
 STOPS, MAX_GAP = (5, 20) if IS_FULL else (1, 1)
 VERSIONS = 8 * (STOPS + 1)
+NO_RETRIES = "" if IS_FULL else "--set problem.retries=0"  # they would take a minute
 SAMPLES = [20, 50, 130]
 TRAINER = f"""
 import os, time
@@ -136,7 +137,49 @@ def test_planned_stops_change_nothing(tmp_path, start):
 @pytest.mark.parametrize("command", ["sim", "up --coordinators 1 --workers 1"])
 def test_a_corrected_trainer_resumes_with_all_state(tmp_path, start, command):
     (tmp_path / "typo").touch()
-    assert start(f"{command} run.yaml --out run").wait(120) == 1
+    assert start(f"{command} run.yaml --out run {NO_RETRIES}").wait(120) == 1
     (tmp_path / "typo").unlink()
     assert start(f"{command.split()[0]} --resume run").wait(120) == 0
     check_model(tmp_path, tmp_path / "run")
+
+
+# Its file server is away for some attempts, in rounds and in the set-up of new processes.
+SCRIPT = """
+import os
+from pathlib import Path
+import numpy as np
+import weir
+
+def is_away(when, attempts):
+    with open(when, "a") as f:
+        f.write(".")
+    return len(Path(when).read_text()) in attempts
+
+class Site(weir.Trainer):
+    def setup(self, run):
+        if is_away("setup", [2]):
+            raise OSError("away")
+    def start(self):
+        return dict(x=np.zeros(1, "f"))
+    def work(self, client, model, round):
+        if is_away("work", [2, 3, 4]):
+            raise OSError("away")
+        if is_away("crash", [3]):
+            os._exit(1)
+        return dict(x=model["x"] + 1), weir.TrainResult(loss=1.0, samples=1)
+    def evaluate(self, model):
+        if is_away("evaluate", [2]):
+            raise OSError("away")
+        return dict(loss=1.0)
+
+weir.serve(Site)
+"""
+
+
+def test_short_errors_end_no_run(tmp_path, start):
+    (tmp_path / "train.py").write_text(SCRIPT)
+    (tmp_path / "run.yaml").write_text(CONFIG.replace("outer:", "#"))
+    sets = "--set clients.count=1 --set stop.versions=4"
+    assert start(f"up --coordinators 1 --workers 1 run.yaml --out run {sets}").wait(120) == 0
+    assert load_file(tmp_path / "run/model.safetensors")["x"] == 4
+    assert (tmp_path / "setup").read_text() == "..."

@@ -1,0 +1,89 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"weir/aggregate"
+	"weir/client"
+	"weir/config"
+	"weir/internal/retry"
+	"weir/problem"
+	"weir/problem/program"
+)
+
+// Three rounds can fail within milliseconds, so an error of two seconds would exclude every client. A
+// worker therefore repeats the round that would exclude a client or end the run, before it reports the failure.
+// The log of a lasting error is thus that of a simulation, and leaders of all releases understand it.
+
+// allowsRetries reports whether the run's config lets a failed request to its trainer be repeated.
+func allowsRetries(run *config.Config) bool {
+	p, isProgram := run.Problem.Config.(program.Config)
+	return !isProgram || p.Retries > 0
+}
+
+// roundRetrier decides whether the failed round of a client is repeated.
+type roundRetrier struct {
+	hasSucceeded bool // in this process; a program that has never worked fails at once
+	backoff      retry.Backoff
+	nextAttempt  time.Time // zero unless the client is retrying
+}
+
+func (r *roundRetrier) recordSuccess() { *r = roundRetrier{hasSucceeded: true} }
+
+// scheduleRetry sets the time of the next attempt, and reports whether there is one.
+func (r *roundRetrier) scheduleRetry(now time.Time) bool {
+	if !r.hasSucceeded {
+		return false
+	}
+	delay, shouldRetry := r.backoff.RecordFailure(now)
+	r.nextAttempt = now.Add(delay)
+	return shouldRetry
+}
+
+// retryRound takes a failed round out of the pool to repeat it later, and reports whether it did.
+func (w *worker[T]) retryRound(c *hostedClient[T], t *roundJob[T]) bool {
+	isFree := w.pool.payer == nil // each attempt would spend privacy budget
+	failure, _ := client.IsVoid(t.voidReason)
+	isLastChance := w.failures.Row[c.id] >= client.MostFailed-1 || aggregate.WaitsForAll(w.Run.Aggregate.Policy)
+	if failure == nil || !isLastChance || !isFree || !allowsRetries(&w.Run) || !c.retrier.scheduleRetry(time.Now()) {
+		return false
+	}
+	w.trainerLog.Warn(fmt.Sprintf("client %d failed in round %d; retrying it for up to a minute", c.id, t.seq), zap.Error(failure))
+	close(t.encodeInput)
+	c.round.cancel()
+	c.round.inPool = false
+	if t.previous != nil {
+		w.models.release(t.previous)
+	}
+	return true
+}
+
+// evaluationRetrier repeats failed evaluations. Only the running task uses it.
+type evaluationRetrier struct {
+	hasSucceeded bool
+	hasGivenUp   bool // since the last success; a site that always fails must not delay every evaluation
+}
+
+// runEvaluation calls evaluate, and again after a failure of the trainer if mayRetry is set.
+func (r *evaluationRetrier) runEvaluation(ctx context.Context, log *zap.Logger, mayRetry bool, evaluate func() error) error {
+	for backoff := (retry.Backoff{}); ; {
+		err := evaluate()
+		var failure *problem.Failure
+		delay, shouldRetry := backoff.RecordFailure(time.Now())
+		if !errors.As(err, &failure) || !mayRetry || r.hasGivenUp || !shouldRetry {
+			r.hasSucceeded, r.hasGivenUp = r.hasSucceeded || err == nil, err != nil
+			return err
+		}
+		log.Warn("an evaluation has failed; retrying it for up to a minute", zap.Error(err))
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(delay):
+		}
+	}
+}
