@@ -93,7 +93,7 @@ func (s *swarmLab) listUnfinished() (names []string, err error) {
 	exited := 0
 	for _, name := range slices.Concat(sorted(s.nodes), sorted(s.workers)) {
 		hasExited, err := cmp.Or(s.nodes[name], s.workers[name]).checkExit()
-		if err != nil && !s.explainsExit(err) {
+		if err != nil {
 			return nil, fmt.Errorf("exit: %s: %w", name, err)
 		}
 		if hasExited && s.nodes[name] != nil {
@@ -182,9 +182,7 @@ func (s *swarmLab) checkRecordIsFinal() error {
 		if n == nil {
 			return "the node does not run"
 		}
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		return string(protocol.Encode(n.stateLocked().SummaryWithSites(nil)))
+		return string(protocol.Encode(n.readSummary()))
 	}
 	before, summary := s.readFolder(first), readSummary()
 	s.kill(first)
@@ -242,9 +240,7 @@ func (s *swarmLab) checkRecords() error {
 	}
 	s.outcomes = append(s.outcomes, "stopped by "+r.Summary.StoppedBy)
 	if n := s.findStatus(ids[0]); n != nil {
-		n.mu.Lock()
-		logged := n.stateLocked().SummaryWithSites(nil).Clocks
-		n.mu.Unlock()
+		logged := n.readSummary().Clocks
 		if !slices.Equal(logged, r.Summary.Clocks) {
 			return fmt.Errorf("final: the record has the clocks %v, and the log has gone on to %v", r.Summary.Clocks, logged)
 		}
@@ -256,7 +252,8 @@ func (s *swarmLab) checkRecords() error {
 	}
 	files := s.readFolder(ids[0])
 	return cmp.Or(s.compareFolders(ids), s.checkResults(r, files), s.checkEnding(&r.Summary), s.checkAccounts(r), s.checkValues(r),
-		s.checkBestIsComplete(&r.Summary, files), s.checkAlarms(&r.Summary), s.checkRounds(r, dir))
+		s.checkBestIsComplete(&r.Summary, files), s.checkConservation(r), s.checkMetrics(r, files), s.checkWeights(r), s.checkPowers(r),
+		s.checkStatements(r), s.checkRounds(r, dir))
 }
 
 // checkResults checks that the record has every evaluation and every saved model.
@@ -276,7 +273,7 @@ func (s *swarmLab) checkResults(r *record.Loaded, files map[string]string) error
 			return fmt.Errorf("results: only %d clients have evaluated version %d; warnings: %s", rows, v.Version, r.Summary.Warnings)
 		}
 	}
-	if m, has := r.Summary.Metrics[s.cfg.Checkpoint.Best]; has &&
+	if m, has := r.Summary.Metrics[s.cfg.Checkpoint.Best]; has && !math.IsNaN(m.Best) && // NaN if no evaluation is complete
 		(r.Summary.BestModel == nil || r.Summary.BestModel.Version != m.AtBestVersion) {
 		return fmt.Errorf("results: the best model is %+v, not that of version %d", r.Summary.BestModel, m.AtBestVersion)
 	}

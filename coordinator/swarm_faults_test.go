@@ -32,8 +32,8 @@ func (s *swarmLab) injectFault(f swarmFault) error {
 	if verb == "slow" {
 		return s.slowDown(f)
 	}
-	if workerFaults[f.Kind] != "" {
-		return s.holdUpWorker(f)
+	if slices.Contains(trainerFaultKinds, f.Kind) {
+		return s.injectTrainerFault(f)
 	}
 	if f.Kind == "lose leader" || strings.HasPrefix(f.Kind, "wipe node") {
 		return s.loseNodes(f)
@@ -94,6 +94,7 @@ func (s *swarmLab) takeDown(verb string, targets []string, variant int) {
 			s.kill(name)
 		}
 		if verb == "wipe" {
+			s.wipedWorkers[name] = true
 			s.restoreFolder(name, "")
 		}
 	}

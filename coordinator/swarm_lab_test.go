@@ -19,10 +19,13 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"weir/config"
+	"weir/coordinator/alarms"
+	"weir/coordinator/quorum"
 	"weir/coordinator/web"
 	"weir/internal/suite/cells"
 	"weir/problem"
 	"weir/protocol"
+	"weir/record"
 	"weir/transport"
 	"weir/transport/transporttest"
 	"weir/vec"
@@ -36,7 +39,7 @@ type swarmLab struct {
 	hosted    map[string][]uint32
 	typo      *typo
 	returned  returnedUpdates
-	hang      hang
+	trainers  trainerFaults
 	events    *eventCore
 	statuses  sync.Map // by node: its *statusReporter
 	fullDisks sync.Map // by node
@@ -45,6 +48,7 @@ type swarmLab struct {
 	extraWriteTime atomic.Int64 // of every disk, in nanoseconds
 
 	hasWiped, hasRetired, hasSeenExclusion bool
+	wipedWorkers                           map[string]bool
 	outcomes                               []string
 }
 
@@ -98,9 +102,8 @@ func (c *eventCore) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapco
 }
 
 func newSwarmLab(t *testing.T, p swarmPlan) *swarmLab {
-	s := &swarmLab{plan: p, hosted: map[string][]uint32{}, typo: &typo{function: p.Typo}}
+	s := &swarmLab{plan: p, hosted: map[string][]uint32{}, typo: &typo{function: p.Typo}, wipedWorkers: map[string]bool{}}
 	s.typo.from.Store(p.TypoVersion)
-	s.returned.byRound = map[roundID][]float32{}
 	cfg, clientsPerWorker := s.loadConfig(t), uint32(2)
 	if s.lab = newLab(t, cfg, p.Nodes); cfg.Aggregate.Secure {
 		size := 6 / cfg.Aggregate.Groups
@@ -133,7 +136,7 @@ func (s *swarmLab) loadConfig(t *testing.T, sets ...string) config.Config {
 		t.Fatal(err)
 	}
 	if w, isWards := cfg.Problem.Config.(wards); isWards {
-		w.Typo, w.EvalMs, w.Returned, w.Hang = s.typo, s.plan.EvalMs, &s.returned, &s.hang
+		w.Typo, w.EvalMs, w.Returned, w.Process = s.typo, s.plan.EvalMs, &s.returned, new(trainerFaults).startProcess()
 		cfg.Problem.Config = w
 	}
 	if cfg.Selection.UsesProgram() && s.plan.Typo == "select" {
@@ -144,7 +147,7 @@ func (s *swarmLab) loadConfig(t *testing.T, sets ...string) config.Config {
 
 // newWorkerFunc returns a lab.serve that opens the problem only once.
 func (s *swarmLab) newWorkerFunc() func(context.Context, worker.Config) error {
-	p, err := config.Open[float32](s.t.Context(), s.cfg, problem.Machine{Cluster: true})
+	opened, err := s.cfg.OpenProblem(s.t.Context(), problem.Machine{Cluster: true})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -152,7 +155,14 @@ func (s *swarmLab) newWorkerFunc() func(context.Context, worker.Config) error {
 		if s.plan.Drains {
 			c.Drain = 5 * time.Second
 		}
-		return worker.Serve(ctx, c, p)
+		switch p := opened.(type) {
+		case openWards:
+			p.Process = s.trainers.startProcess()
+			return worker.Serve[float32](ctx, c, p)
+		case problem.Problem[float64]:
+			return worker.Serve(ctx, c, p)
+		}
+		return worker.Serve(ctx, c, opened.(problem.Problem[float32]))
 	}
 }
 
@@ -182,10 +192,42 @@ func (s *swarmLab) configureNode(c *Config) {
 	}
 }
 
-func (s *swarmLab) findStatus(id string) *statusReporter[float32] {
-	n, _ := s.statuses.Load(id)
-	status, _ := n.(*statusReporter[float32])
-	return status
+// statusReader has the methods of a statusReporter that do not depend on its float type.
+type statusReader interface {
+	web.Node
+	runStatus() web.Status
+	nodeStatus() web.NodeStatus
+	clientStatuses() []web.ClientStatus
+	workerStatuses() []web.WorkerStatus
+}
+
+// nodeProbe lets the checks look into a node.
+type nodeProbe struct {
+	statusReader
+	findSessions func() *sessionTable
+	alarms       *alarms.Board
+	findQuorum   func() *quorum.Server // only once raft has started
+	statusView   *atomic.Pointer[statusView]
+	readSummary  func() record.Summary
+}
+
+func newNodeProbe[T vec.Float](n *statusReporter[T]) *nodeProbe {
+	return &nodeProbe{n, n.findSessions, n.alarms, func() *quorum.Server { return n.quorum }, n.statusView, func() record.Summary {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		return n.stateLocked().SummaryWithSites(nil)
+	}}
+}
+
+func (s *swarmLab) findStatus(id string) *nodeProbe {
+	stored, _ := s.statuses.Load(id)
+	switch n := stored.(type) {
+	case *statusReporter[float32]:
+		return newNodeProbe(n)
+	case *statusReporter[float64]:
+		return newNodeProbe(n)
+	}
+	return nil
 }
 
 func (s *swarmLab) findLeader() string {

@@ -112,6 +112,7 @@ func drawPlan(seed uint64) swarmPlan {
 		return p
 	}
 	p.drawConfig(r)
+	p.drawOracleConfig(seed)
 	p.Lossy, p.Extends = oneIn(3), oneIn(5)
 	p.Exits = oneIn(6) && !p.Extends && p.Typo == ""
 	for range r.IntN(4) {
@@ -120,7 +121,7 @@ func drawPlan(seed uint64) swarmPlan {
 	if oneIn(2) {
 		p.drawFault(r, lastingFaults...)
 	}
-	p.drawWorkerFaults(seed)
+	p.drawTrainerFaults(seed)
 	p.drawSlowness(seed)
 	p.EvalMs = pick(r, 0, 0, 30, 700)
 	return p

@@ -26,7 +26,7 @@ func (s *swarmLab) slowDown(f swarmFault) error {
 	pollUntil(stallTimeout, func() bool { now := s.readStatus(); return now.Version > 0 || now.Stopped != "" || now.Wait != nil })
 	s.log.Info("fault: " + f.Kind)
 	leader, r := s.findStatus(s.findLeader()), rand.New(rand.NewPCG(uint64(f.ForMs), uint64(f.Target)))
-	term, began, before := leader.quorum.Term(), time.Now(), s.readStatus()
+	term, began, before := leader.findQuorum().Term(), time.Now(), s.readStatus()
 	defer s.setSlowness("", 0)
 	for step := 0; ; step++ {
 		now := s.readStatus()
@@ -34,7 +34,7 @@ func (s *swarmLab) slowDown(f swarmFault) error {
 		switch {
 		case now.Stopped != "":
 			return nil
-		case leader.quorum.Term() != term || !leader.quorum.IsLeader():
+		case leader.findQuorum().Term() != term || !leader.findQuorum().IsLeader():
 			return fmt.Errorf("patience: %s have deposed the leader after %v", f.Kind, time.Since(began))
 		case time.Since(began) < time.Duration(f.ForMs)*time.Millisecond:
 			before = now

@@ -1,95 +1,75 @@
 package coordinator
 
 import (
-	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync/atomic"
-	"time"
 
-	"weir/coordinator/web"
 	"weir/record"
+	"weir/report"
 )
 
-// The oracle for statements: a lasting fault of a worker is named in time, and only by its own alarm.
+// The oracle for statements: the plan has a cause for each incident that the record names. applyRemedy
+// checks the waits, and awaitAlarm that a lasting fault is named in time.
 
-// workerFaults gives the alarm for each fault that holds up the rounds of a worker that still answers.
-var workerFaults = map[string]string{"hang trainer": web.HungClient, "break disk": web.WorkerDisk}
-
-// namingTimeout exceeds the 30 s after which a client's first rounds are overdue.
-const namingTimeout = 45 * time.Second
-
-// hang blocks the rounds of client 0 while it is on.
-type hang struct{ isOn, hasBegun atomic.Bool }
-
-func (h *hang) wait(ctx context.Context, client int) {
-	for h != nil && client == 0 && h.isOn.Load() && ctx.Err() == nil {
-		h.hasBegun.Store(true)
-		sleepMs(100)
-	}
+// hasFault reports whether the name of any fault contains one of the words.
+func (p *swarmPlan) hasFault(words ...string) bool {
+	return slices.ContainsFunc(p.Faults, func(f swarmFault) bool {
+		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(f.Kind, word) })
+	})
 }
 
-// drawWorkerFaults has a random stream of its own, so that a seed keeps the rest of its plan. The faults
-// come first, while the rounds have their usual durations, and are repeated.
-func (p *swarmPlan) drawWorkerFaults(seed uint64) {
-	r := rand.New(rand.NewPCG(seed, 103))
-	if r.IntN(4) > 0 || p.Sets[0] == logisticProblem || p.Lossy || p.StartGapMs > 1000 || strings.Contains(fmt.Sprint(p.Sets), "secure") {
-		return
-	}
-	kind := pick(r, sorted(workerFaults)...)
-	for range 2 {
-		p.Faults = slices.Insert(p.Faults, 0, swarmFault{Kind: kind, AfterMs: r.IntN(2000), ForMs: r.IntN(60000)})
-	}
+// hasFaultAt reports whether a trainer's fault of one of the kinds has struck a worker.
+func (p *swarmPlan) hasFaultAt(site string, kinds ...string) bool {
+	return slices.ContainsFunc(p.Faults, func(f swarmFault) bool {
+		return slices.Contains(kinds, f.Kind) && siteName(uint32(f.Target/2)) == site
+	})
 }
 
-// holdUpWorker keeps a fault of client 0's worker up until its alarm is raised, and then for the fault's time.
-func (s *swarmLab) holdUpWorker(f swarmFault) error {
-	if !pollUntil(10*time.Second, func() bool { return s.readStatus().Version > 0 }) || s.readStatus().Stopped != "" {
-		return nil
+// explainsIncident reports whether the plan has the cause that an event names. An unknown alarm has none.
+func (s *swarmLab) explainsIncident(e record.Event, summary *record.Summary) bool {
+	p := &s.plan
+	w, _ := s.cfg.Problem.Config.(wards)
+	// The checks of waits and exclusions restart the leader, and a remedy may restart a worker.
+	hasRestarted := s.resumes.Load() || s.hasSeenExclusion || strings.Contains(fmt.Sprint(s.outcomes), "wait for")
+	harmsNodes := hasRestarted || p.hasFault("node", "leader", "everything", "restart")
+	harmsLinks := harmsNodes || p.Lossy || p.hasFault("cut", "freeze", "slow")
+	hasErrors := p.Typo == "train" || p.hasFault("fail trainers")
+	for phrase, isExplained := range map[string]bool{
+		record.LeaderElected:       harmsNodes,
+		record.NodeLost:            harmsNodes,
+		record.WorkerLost:          p.harmsWorkers() || s.resumes.Load() && p.StartGapMs > 1000,
+		"cannot write to its disk": p.hasFaultAt(e.Machine, "break disk"),
+		"has been training for":    p.hasFaultAt(e.Machine, "hang trainer", "freeze worker"),
+		"waiting for the model":    harmsLinks,
+		"has not delivered":        harmsLinks || p.harmsWorkers(),
+		"retrying after errors":    hasErrors,
+		"failed in round":          hasErrors || w.Diverged || w.Broken > 0 || summary.StoppedBy == "diverged",
+		"refused as too large":     summary.Updates.Refused > 0,
+		"too late to count":        summary.Updates.Late+summary.Updates.Cancelled > 0,
+		"transfers take":           harmsLinks,
+		"slower since version":     p.hasFault("slow disks", "slow processes"),
+		"was not selected":         s.cfg.InFlight() < s.cfg.Clients.Capacity() || s.cfg.Selection.UsesProgram(),
+		"accuracy fell":            p.Sets[0] == logisticProblem,
+	} {
+		if isExplained && strings.Contains(e.Describe(), phrase) {
+			return true
+		}
 	}
-	s.log.Info("fault: " + f.Kind)
-	if f.Kind == "break disk" {
-		defer s.breakDisk(siteName(0))()
-	} else {
-		s.hang.hasBegun.Store(false)
-		s.hang.isOn.Store(true)
-		defer s.hang.isOn.Store(false)
-	}
-	leader := s.findStatus(s.findLeader())
-	isNamed := func() bool { return leader.alarms.Counts()[workerFaults[f.Kind]] > 0 }
-	readClient := func() web.ClientStatus { return leader.clientStatuses()[0] }
-	if !pollUntil(10*time.Second, func() bool { return isNamed() || s.hang.hasBegun.Load() }) {
-		return nil // the worker has had no round to hold up
-	}
-	if !pollUntil(namingTimeout, func() bool { return isNamed() || s.readStatus().Stopped != "" }) && s.cfg.Staleness.Cutoff == 0 &&
-		readClient().State == web.Working {
-		return fmt.Errorf("statements: %s is not named after %v: %+v", f.Kind, namingTimeout, readClient())
-	}
-	if isNamed() {
-		s.outcomes = append(s.outcomes, "named: "+f.Kind)
-	}
-	sleepMs(f.ForMs)
-	return nil
+	return false
 }
 
-func (p *swarmPlan) breaksDisk() bool {
-	return slices.ContainsFunc(p.Faults, func(f swarmFault) bool { return f.Kind == "break disk" })
-}
-
-// explainsExit accepts the error of a worker whose disk is still broken when the run ends.
-func (s *swarmLab) explainsExit(err error) bool {
-	return s.plan.breaksDisk() && strings.Contains(err.Error(), "writing its state file")
-}
-
-// checkAlarms checks that the plan has the cause that each recorded alarm names.
-func (s *swarmLab) checkAlarms(summary *record.Summary) error {
-	hasOtherFaults := slices.ContainsFunc(s.plan.Faults, func(f swarmFault) bool { return f.Kind != "break disk" })
-	for _, e := range summary.Events {
-		blamesDisk, blamesTrainer := strings.Contains(e.Text, "cannot write to its disk"), strings.Contains(e.Text, "has been training for")
-		if e.Kind == record.AlarmRaised && (blamesDisk && !s.plan.breaksDisk() || blamesTrainer && !hasOtherFaults) {
-			return fmt.Errorf("statements: no fault explains %q", e.Text)
+// checkStatements checks the record's incidents, and that a short error has cost no client its place.
+func (s *swarmLab) checkStatements(r *record.Loaded) error {
+	for _, e := range report.SelectIncidents(r.Summary.Events) {
+		if !s.explainsIncident(e, &r.Summary) {
+			return fmt.Errorf("statements: no fault explains %q after %v s", e.Describe(), e.Time)
+		}
+	}
+	w, isWards := s.cfg.Problem.Config.(wards)
+	for _, lost := range r.Summary.LostRounds {
+		if lost.Reason == "excluded" && isWards && !w.Diverged && w.Broken == 0 && s.plan.Typo != "train" && s.plan.hasFault("fail trainers") {
+			return fmt.Errorf("statements: a short error has excluded client %d", lost.Client)
 		}
 	}
 	return nil

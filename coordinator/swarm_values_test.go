@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"weir/aggregate"
 	"weir/compress"
@@ -21,27 +22,51 @@ type roundID struct {
 	seq, base uint64
 }
 
-// returnedUpdates holds every update that the trainer has returned. A repeated round may have another base.
-type returnedUpdates struct {
-	mu      sync.Mutex
-	byRound map[roundID][]float32
+// trainerCall is a round that the trainer has returned. A repeated round has several calls.
+type trainerCall struct {
+	roundID
+	process *trainerProcess
+	samples int // the size of the client's data
+	delta   []float32
+	endedAt time.Time
 }
 
-func (r *returnedUpdates) add(id roundID, delta []float32) {
-	if r == nil {
-		return
-	}
+type returnedUpdates struct {
+	mu    sync.Mutex
+	calls []trainerCall
+}
+
+// addCall records a call, and first replaces its update by a mark if isMarked is set.
+func (r *returnedUpdates) addCall(c trainerCall, isMarked bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.byRound[id] = slices.Clone(delta)
+	for i := 0; isMarked && i < len(c.delta)-2; i++ {
+		if c.delta[i] = 0; i/markWidth == len(r.calls) {
+			c.delta[i] = 1
+		}
+	}
+	c.delta, c.endedAt = slices.Clone(c.delta), time.Now()
+	r.calls = append(r.calls, c)
+}
+
+func (r *returnedUpdates) hasRoundSince(client int, since time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.ContainsFunc(r.calls, func(c trainerCall) bool { return c.client == client && c.endedAt.After(since) })
+}
+
+// findDelta returns the update of a round's last call, or nil.
+func (r *returnedUpdates) findDelta(id roundID) []float32 {
+	for _, c := range slices.Backward(r.calls) {
+		if c.roundID == id {
+			return c.delta
+		}
+	}
+	return nil
 }
 
 // checkAccounts checks that every round has one outcome, and that a committed one has its true staleness.
 func (s *swarmLab) checkAccounts(r *record.Loaded) error {
-	// The round in which a script had nothing left to train has no row.
-	if s.plan.Extends && strings.Contains(s.plan.Sets[0], "script_rounds") {
-		return nil
-	}
 	outcomes, newest := map[roundID]int{}, map[int]uint64{}
 	for _, u := range r.Updates {
 		outcomes[roundID{client: u.Client, seq: u.Seq}]++
@@ -74,10 +99,13 @@ func (s *swarmLab) checkValues(r *record.Loaded) error {
 	if !isWards || !isExact || !isSum || c.Local.ShortenSlowRounds || r.Summary.Versions == 0 || r.Summary.StoppedBy == "diverged" {
 		return nil
 	}
+	if slices.ContainsFunc(r.Updates, func(u record.UpdateRow) bool { return u.Reason == "too large" }) {
+		return nil // that client then sends only a part of its rounds: compress.Memory.Refused
+	}
 	s.outcomes = append(s.outcomes, "values checked")
 	want, magnitude := make([]float64, w.Dim-2), 1.
 	for _, u := range r.Updates {
-		delta := s.returned.byRound[roundID{u.Client, u.Seq, u.Base}]
+		delta := s.returned.findDelta(roundID{u.Client, u.Seq, u.Base})
 		if u.Version > 0 && delta == nil {
 			return fmt.Errorf("values: the trainer has never returned %+v", u)
 		}

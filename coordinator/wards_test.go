@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"math/rand/v2"
@@ -18,13 +19,14 @@ type wards struct {
 	Noisy    bool `yaml:"noisy" doc:"a repeated round gives another update, as with privacy noise"`
 	Broken   int  `yaml:"broken" doc:"1 + the client whose updates are out of range"`
 	Diverged bool `yaml:"diverged" doc:"the loss of client 1 is NaN"`
+	Marks    bool `yaml:"marks" doc:"updates identify their rounds, and a metric its clients"`
 
 	Rounds     int `yaml:"script_rounds" doc:"rounds of the script of client 0; 0 for no end"`
 	MoreRounds int `yaml:"more_rounds" doc:"further rounds of each next client"`
 
 	Typo     *typo            // may be nil
 	Returned *returnedUpdates // may be nil
-	Hang     *hang            // may be nil
+	Process  *trainerProcess  // set if Returned is
 	EvalMs   int              // the duration of an evaluation
 }
 
@@ -38,10 +40,16 @@ func init() {
 }
 
 func (wards) Float64() bool                             { return false }
-func (wards) Measures() []problem.Measure               { return []problem.Measure{{Name: "variance"}} }
 func (p openWards) Operator() problem.Operator[float32] { return p }
 
 func (wards) HoldsOut() {}
+
+func (p wards) Measures() []problem.Measure {
+	if p.Marks {
+		return []problem.Measure{{Name: "variance"}, {Name: markMetric}}
+	}
+	return []problem.Measure{{Name: "variance"}}
+}
 
 func (p wards) Open(_ context.Context, r problem.Run) (any, error) {
 	return openWards{p, r.Clients}, nil
@@ -54,6 +62,9 @@ type openWards struct {
 
 func (p openWards) Describe() *problem.Description {
 	samples := []int{100, 200, 300, 400, 500, 600}[:p.clients]
+	for client := 0; p.Process != nil && client < p.clients; client++ {
+		samples[client] += p.Process.extraSamples[client]
+	}
 	return &problem.Description{WantsFinalModel: p.Rounds > 0, Dim: p.Dim, Samples: samples, Tensors: []problem.Tensor{
 		{Name: "w", Shape: []int{p.Dim - 2}},
 		{Name: "statistics", Shape: []int{2}, At: p.Dim - 2, Role: problem.Mean},
@@ -79,8 +90,7 @@ func (p openWards) Work(ctx context.Context, r problem.Round, x, delta []float32
 		return problem.Report{}, ctx.Err()
 	case <-time.After(time.Duration(100+70*r.Client) * time.Millisecond):
 	}
-	p.Hang.wait(ctx, r.Client)
-	if err := p.Typo.check("train", r.Version); err != nil {
+	if err := cmp.Or(p.Process.strikeRound(ctx, r.Client), p.Typo.check("train", r.Version)); err != nil {
 		return problem.Report{}, err
 	}
 	for i := range p.Dim - 1 {
@@ -98,7 +108,11 @@ func (p openWards) Work(ctx context.Context, r problem.Round, x, delta []float32
 	if p.Diverged && r.Client == 1 {
 		return problem.Report{Loss: math.NaN(), Steps: 1, Samples: 1}, nil
 	}
-	p.Returned.add(roundID{r.Client, r.Number, r.Version}, delta)
+	if p.Returned != nil {
+		p.Process.hasTrained[r.Client].Store(true)
+		id := roundID{r.Client, r.Number, r.Version}
+		p.Returned.addCall(trainerCall{roundID: id, process: p.Process, samples: p.Describe().Samples[r.Client], delta: delta}, p.Marks)
+	}
 	report := problem.Report{Loss: 12345.678, Steps: 1, Samples: 1}
 	if p.Rounds > 0 { // only the scripts of odd clients know their last step
 		report.State = make([]byte, len(r.State)+1)
@@ -107,12 +121,15 @@ func (p openWards) Work(ctx context.Context, r problem.Round, x, delta []float32
 	return report, nil
 }
 
-func (p openWards) EvaluateClient(ctx context.Context, _ int, x []float32) (problem.Metrics, int, error) {
+func (p openWards) EvaluateClient(ctx context.Context, client int, x []float32) (problem.Metrics, int, error) {
 	metrics, err := p.Evaluate(ctx, x, nil)
+	if p.Marks {
+		metrics = append(metrics, problem.Metrics{{Name: markMetric, Value: computeClientMark(client)}}...)
+	}
 	return metrics, 1, err
 }
 
 func (p openWards) Evaluate(_ context.Context, x []float32, _ problem.Each) (problem.Metrics, error) {
 	sleepMs(p.EvalMs)
-	return problem.Metrics{{Name: "variance", Value: float64(x[p.Dim-2])}}, p.Typo.check("evaluate", 0)
+	return problem.Metrics{{Name: "variance", Value: float64(x[p.Dim-2])}}, cmp.Or(p.Process.strikeEvaluation(), p.Typo.check("evaluate", 0))
 }
