@@ -45,6 +45,8 @@ type leader[T vec.Float] struct {
 	// Only the leader loop accesses these fields.
 	skippedHeartbeats        int              // heartbeats skipped since the last one was sent
 	busyHeartbeatTicks       <-chan time.Time // for serveUntilLogHasRoom
+	wasRepeatedHeartbeat     bool             // the newest call only renewed a lease
+	fleet                    fleetSummary
 	failures                 failureTracker
 	clientsToNotify          map[uint32]bool // clients whose worker needs a notification
 	memoryEpoch              uint32          // feedback epoch of the update memory; see notifyMemoryResetLocked
@@ -180,15 +182,19 @@ func (l *leader[T]) loop(ctx context.Context) error {
 	l.sendHeartbeat()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for {
-		next, err := l.runLoopIteration(ctx)
-		if err == nil {
-			err = l.proposer.flush(ctx)
+	for needsIteration := true; ; {
+		if needsIteration {
+			next, err := l.runLoopIteration(ctx)
+			if err == nil {
+				err = l.proposer.flush(ctx)
+			}
+			if err != nil {
+				return err
+			}
+			timer.Reset(next)
 		}
-		if err != nil {
-			return err
-		}
-		timer.Reset(next)
+		needsIteration = true
+		var err error
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -198,8 +204,9 @@ func (l *leader[T]) loop(ctx context.Context) error {
 				err = l.updateQueue.handleUpdate(ctx, <-l.updates)
 			}
 		case call := <-l.eventLoopCalls:
-			call()
-		case <-heartbeat.C:
+			needsIteration = l.runCalls(call)
+		case due := <-heartbeat.C:
+			l.sessions.leaseClock.throttle.recordTick(due, len(l.sessions.workers))
 			l.sendHeartbeatIfDue()
 			l.sampleOwnClock()
 			err = l.expireLeases(ctx)
@@ -211,6 +218,18 @@ func (l *leader[T]) loop(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+	}
+}
+
+// runCalls runs a call, and the calls queued behind it for as long as all are repeated heartbeats. It
+// reports whether one was not, and so may have given the loop something to do.
+func (l *leader[T]) runCalls(call func()) (needsIteration bool) {
+	for queued := len(l.eventLoopCalls); ; queued-- {
+		l.wasRepeatedHeartbeat = false
+		if call(); !l.wasRepeatedHeartbeat || queued == 0 {
+			return !l.wasRepeatedHeartbeat
+		}
+		call = <-l.eventLoopCalls
 	}
 }
 

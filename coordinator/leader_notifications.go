@@ -65,7 +65,10 @@ const maxSkippedHeartbeats = 3
 // local.pipeline, because pipelined clients learn of new versions from heartbeats.
 func (l *leader[T]) sendHeartbeatIfDue() {
 	l.skippedHeartbeats++
-	if l.skippedHeartbeats > maxSkippedHeartbeats || l.sessions.isInFirstLease() || l.n.cfg.Run.Local.Pipeline > 0 {
+	// A new leader announces itself more often, but only briefly to many workers, whose return keeps it busy.
+	isAnnouncing := l.sessions.isInFirstLease() &&
+		(len(l.sessions.workers) <= protocol.MaxSmallFleet || l.sessions.leaseClock.now < protocol.HelloEvery)
+	if l.skippedHeartbeats > maxSkippedHeartbeats || isAnnouncing || l.n.cfg.Run.Local.Pipeline > 0 {
 		l.skippedHeartbeats = 0
 		l.sendHeartbeat()
 	}
@@ -76,6 +79,7 @@ func (l *leader[T]) sendHeartbeat() {
 	l.n.mu.Lock()
 	b := l.n.newHeartbeatLocked(l.term)
 	l.n.mu.Unlock()
+	b.IsBusy = l.sessions.leaseClock.throttle.isSlowing // workers that changed servers would add to the load
 	l.heartbeats.sendHeartbeat(b)
 }
 
@@ -94,6 +98,7 @@ func (l *leader[T]) serveUntilLogHasRoom(ctx context.Context) error {
 			return context.Cause(ctx)
 		case call := <-calls:
 			call()
+			l.wasRepeatedHeartbeat = false // this wait may be part of another call, which is no heartbeat
 		case <-l.busyHeartbeatTicks:
 			l.sendHeartbeatIfDue()
 			l.updateQueue.acknowledgeHeldUpdates()

@@ -43,6 +43,7 @@ type workerSession struct {
 	lastReplyTime             int64            // Sync.Time of the last reply
 	lastRejectedProcess       string           // the last process rejected for claiming this session's name or clients
 	unreportedRejectedProcess string           // a rejected process that has not yet been reported to this worker
+	repeats                   repeatDetector
 }
 
 // hasClientData reports whether the worker can evaluate on a client's data. An exhausted client trains
@@ -76,6 +77,7 @@ type pendingJoin struct {
 type leaseClock struct {
 	now      time.Duration
 	lastTick time.Time
+	throttle leaseThrottle
 }
 
 // maxLeaseClockStep caps how far the lease clock advances between two readings.
@@ -83,12 +85,15 @@ const maxLeaseClockStep = 2 * protocol.BeatEvery
 
 func (c *leaseClock) tick() {
 	now := time.Now()
-	c.now += min(now.Sub(c.lastTick), maxLeaseClockStep)
+	c.now += c.throttle.limitStep(min(now.Sub(c.lastTick), maxLeaseClockStep))
 	c.lastTick = now
 }
 
 // read returns the current lease-clock time, which is comparable only with other readings.
 func (c *leaseClock) read() time.Duration {
+	if c.throttle.isSlowing {
+		return c.now
+	}
 	return c.now + min(time.Since(c.lastTick), maxLeaseClockStep)
 }
 
@@ -342,6 +347,9 @@ func (t *sessionTable) removeExpiredSessionsLocked(run *ledger.Ledger, isFinishe
 // fastestStepTime returns the shortest local step time that any worker has reported, in
 // nanoseconds, or 0 if none has.
 func (t *sessionTable) fastestStepTime() (step float64) {
+	if t.cfg.Run.Local.StepsBySpeed == 0 {
+		return 0
+	}
 	for _, w := range t.workers {
 		if w.fastestStepNanos > 0 && (step == 0 || w.fastestStepNanos < step) {
 			step = w.fastestStepNanos

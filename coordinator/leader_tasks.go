@@ -139,16 +139,30 @@ func (t *taskScheduler[T]) assignTask(ctx context.Context) error {
 	if !federated {
 		t.revokeTimedOutTask()
 	}
-	for _, w := range t.rankAvailableWorkers() {
-		if _, has := t.assignees[w]; has || !federated && len(t.assignees) > 0 || federated && !w.hasClientData() {
-			continue
-		}
+	for _, w := range t.selectNewAssignees(federated) {
 		t.assignees[w], t.initialModelCodec, t.initialModelFrames, t.lastProgressTime = nil, nil, 0, t.sessions.leaseClock.read()
 		var notes protocol.Notes
 		t.loop.withLockedState(func(*replica.State[T]) { notes = protocol.Notes{Newest: t.signedVersionLocked(), Task: t.Task} })
 		t.loop.sendNotifications(w, notes)
 	}
 	return t.mergeEvaluationResults(ctx)
+}
+
+// selectNewAssignees returns the workers that should have the task, but do not. It runs after every
+// update, so it ranks the workers only if it must choose one.
+func (t *taskScheduler[T]) selectNewAssignees(isFederated bool) (workers []*workerSession) {
+	if isFederated {
+		for _, w := range t.sessions.workers {
+			if _, has := t.assignees[w]; !has && w.hasClientData() && !t.sessions.isUnresponsive(w) {
+				workers = append(workers, w)
+			}
+		}
+		return workers
+	}
+	if len(t.assignees) == 0 {
+		workers = t.rankAvailableWorkers()
+	}
+	return workers[:min(1, len(workers))]
 }
 
 // revokeTimedOutTask revokes the task from a worker that has timed out, provided that another
@@ -276,14 +290,16 @@ func (t *taskScheduler[T]) isPartial(run *config.Config) bool {
 // mergeEvaluationResults proposes the evaluation once all assigned workers have returned their
 // results.
 func (t *taskScheduler[T]) mergeEvaluationResults(ctx context.Context) error {
+	for _, r := range t.assignees {
+		if r == nil {
+			return nil
+		}
+	}
 	var sum problem.Weighted
 	var perClient []problem.Own
 	isComplete := true // every worker has listed its clients
 	for _, w := range slices.SortedFunc(maps.Keys(t.assignees), func(a, b *workerSession) int { return cmp.Compare(a.name, b.name) }) {
 		r := t.assignees[w]
-		if r == nil {
-			return nil
-		}
 		if t.cfg.Run.Evaluate.By != "clients" { // a central evaluation has a single assignee
 			return t.finishEvaluation(ctx, r.Metrics, r.Counts, nil)
 		}

@@ -58,6 +58,9 @@ func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message
 			}
 			return
 		}
+		if len(l.eventLoopCalls) >= cap(l.eventLoopCalls)/2 {
+			l.sessions.leaseClock.throttle.hasBacklog.Store(true)
+		}
 		l.runOnLoop(ctx, func() {
 			handle := l.handleHeartbeat
 			if h.Table != nil {
@@ -154,6 +157,8 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 		w = &workerSession{name: h.Worker, process: h.Process}
 		l.sessions.workers[h.Worker] = w
 	}
+	l.sessions.leaseClock.throttle.recordHeartbeat(len(l.sessions.workers))
+	joining, wasPaused := len(l.sessions.joiningClients), l.attendance.isPaused()
 	returned := w.wasUnresponsive || l.sessions.isUnresponsive(w)
 	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.sessions.leaseClock.now, false, h.Step, h.Problem
 	w.isRestored, w.hasJoined, w.diskError = false, true, problem.Brief(h.DiskError)
@@ -202,7 +207,12 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	if l.recordWithdrawalsLocked(state, w, h); l.groups != nil {
 		s.Clients = l.groups.renewMemberLocked(state, h)
 	}
-	if l.endPauseIfDueLocked(state); l.attendance.delaysWorker(w) && state.Ledger.Stopped() == "" {
+	isRepeat := w.repeats.recordHeartbeat(*h) && !returned &&
+		joining == len(l.sessions.joiningClients) && wasPaused == l.attendance.isPaused()
+	if l.wasRepeatedHeartbeat = isRepeat; !isRepeat {
+		l.endPauseIfDueLocked(state)
+	}
+	if l.attendance.delaysWorker(w) && state.Ledger.Stopped() == "" {
 		s.Clients = nil // a new process begins no round without them
 	}
 	if returned && !h.Leaving {
@@ -215,8 +225,13 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	}
 	n.rateLimiter.setClientCount(transport.Token(h.Worker), len(w.clients))
 	w.windowCountAtHeartbeat = state.Ledger.Mark()
-	if s.Task, s.Step = l.tasks.assignedTask(w), l.sessions.fastestStepTime(); !state.Ledger.Started() {
-		s.Waiting = countMissingClients(l.decideProgressLocked(state))
+	if now := l.sessions.leaseClock.now; !isRepeat || now != l.fleet.at {
+		if l.fleet = (fleetSummary{at: now, fastestStep: l.sessions.fastestStepTime()}); !state.Ledger.Started() {
+			l.fleet.missingClients = countMissingClients(l.decideProgressLocked(state))
+		}
+	}
+	if s.Task, s.Step = l.tasks.assignedTask(w), l.fleet.fastestStep; !state.Ledger.Started() {
+		s.Waiting = l.fleet.missingClients
 	}
 	return s
 }
@@ -251,6 +266,16 @@ func (l *leader[T]) completePendingJoins(ctx context.Context) error {
 	}
 	waiting := l.sessions.pendingJoins
 	l.sessions.pendingJoins = nil
+	l.withLockedState(func(s *replica.State[T]) {
+		waiting = slices.DeleteFunc(waiting, func(e pendingJoin) bool {
+			w := l.sessions.workers[e.hello.Worker]
+			awaitsLog := w != nil && w.process == e.hello.Process && s.Holders[w.name] != w.process
+			if awaitsLog {
+				l.sessions.pendingJoins = append(l.sessions.pendingJoins, e)
+			}
+			return awaitsLog
+		})
+	})
 	for _, e := range waiting {
 		if err := l.handleHeartbeat(ctx, e.hello, e.replySubject); err != nil {
 			return err

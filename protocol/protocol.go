@@ -42,6 +42,9 @@ const (
 	MaxInFlight = 16      // unacknowledged frames of an update: 4 MiB at most
 	MaxMessage  = 1 << 20 // bytes; the default max_payload of NATS
 	MaxClients  = 1000    // clients per message, so that their states fit into MaxMessage
+
+	// MaxSmallFleet is the number of workers above which a run spreads its load over time.
+	MaxSmallFleet = 64
 )
 
 // Newest is the newest model version that the sender knows, with a proof that it was committed.
@@ -76,7 +79,7 @@ type Beat struct {
 	// SilentNodes names the nodes that do not answer the leader, separated by spaces. Workers ask them
 	// for no downloads.
 	SilentNodes string `json:",omitzero"`
-	// IsBusy marks a repeated heartbeat: the leader is alive, but its replies wait for its arithmetic or its log.
+	// IsBusy says that the leader is alive, but its replies wait for its arithmetic, its log or other workers.
 	IsBusy bool `json:",omitzero"`
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
+	"weir/protocol"
 )
 
 // Router is a Conn that can also reach single nodes without the routes between their servers, so
@@ -26,7 +28,7 @@ type Router interface {
 	// that is lost stays lost: its requests fail with ErrNoResponders.
 	DirectConn(node string) Conn
 	// CloseOtherConns closes the direct connections to all other nodes, and interrupts their writes.
-	// The node itself is known to be up, so DirectConn tries it without delay.
+	// The node itself is known to be up, so DirectConn tries it without backoff.
 	CloseOtherConns(node string)
 }
 
@@ -36,6 +38,15 @@ const (
 	minRedialDelay = 250 * time.Millisecond
 	maxRedialDelay = 30 * time.Second
 )
+
+// dialSpacing is the mean time between the direct connections of a large run to one node.
+const dialSpacing = 10 * time.Millisecond
+
+// drawDialDelay returns a random delay for a direct connection. All workers want theirs at the same moment, at
+// the first download or after a failover, and each costs the node a TLS handshake. The routes serve meanwhile.
+func drawDialDelay(workers int) time.Duration {
+	return rand.N(1 + time.Duration(max(0, workers-protocol.MaxSmallFleet))*dialSpacing)
+}
 
 // directConns holds the direct connections of a natsConn. The natsConn itself serves as the direct
 // connection to the server that it is connected to, which saves a connection.
@@ -124,6 +135,10 @@ func (d *directConns) close() {
 func (d *directConns) maintainConn(s *directState) {
 	ctx, disconnect := context.WithCancel(d.ctx)
 	defer disconnect()
+	select {
+	case <-time.After(drawDialDelay(len(d.cfg.Cluster.Workers))):
+	case <-ctx.Done():
+	}
 	conn, err := d.dialNode(ctx, s.node, disconnect)
 	connectedAt := time.Now()
 	if err != nil {

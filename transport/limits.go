@@ -19,6 +19,9 @@ const (
 	maxConnections     = 4  // per worker, which may have been started twice
 	maxUnreadBytes     = 16 << 20
 	limitCheckInterval = 100 * time.Millisecond
+
+	// A check reads the state of every connection, so it becomes rarer as they become many.
+	limitCheckIntervalPerConn = time.Millisecond
 )
 
 // Ban closes a worker's connections, and refuses new ones for the duration d.
@@ -71,6 +74,7 @@ func (s *Server) enforceLimits() {
 		if err != nil {
 			continue
 		}
+		tick.Reset(max(limitCheckInterval, time.Duration(len(open.Conns))*limitCheckIntervalPerConn))
 		byUser := map[string][]*server.ConnInfo{}
 		for _, c := range open.Conns {
 			byUser[c.AuthorizedUser] = append(byUser[c.AuthorizedUser], c)
