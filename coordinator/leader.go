@@ -40,6 +40,7 @@ type leader[T vec.Float] struct {
 	rules       *ruleRunner[T]
 	selector    *selectionRunner[T]
 	updateQueue *updateQueue[T]
+	uploads     *uploadScheduler
 	proposer    *batchProposer
 
 	// Only the leader loop accesses these fields.
@@ -191,6 +192,7 @@ func (l *leader[T]) loop(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
+			l.uploads.reviewGrants(l.sessions.leaseClock.now, len(l.sessions.workers))
 			timer.Reset(next)
 		}
 		needsIteration = true

@@ -121,6 +121,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 		l.clientsToNotify[e.Command.Client] = true
 		l.n.alarms.RecordRoundEnd(e.Command.Client, e.Command.Seq, l.sessions.leaseClock.read())
 		l.n.alarms.RecordVerdict(e.Command.Client, e.Command.Seq, d.Reason)
+		l.uploads.cancelUpload(e.Command.Client, e.Command.Seq)
 		l.checkOversizedLocked(e.Command.Client, d.Reason)
 		l.recordRoundResult(&e.Command)
 		l.n.alarms.RecordRoundResult(e.Command.Client, e.Command.Seq, roundFailureReason(&e.Command), d.Verdict == ledger.Admitted)
@@ -137,6 +138,7 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 		l.clientsToNotify[a.Client] = true
 		l.n.alarms.RecordVerdict(a.Client, a.Seq, ledger.TooOld)
 		l.updateQueue.dropEarlyUpdate(clientRound{a.Client, a.Seq})
+		l.uploads.cancelUpload(a.Client, a.Seq)
 	}
 	latency := int64(0)
 	if !l.runStartTime.IsZero() && !l.n.cfg.hasFixedDurations() { // otherwise timestamps do not follow the leader's clock

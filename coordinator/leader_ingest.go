@@ -33,6 +33,7 @@ type updateReceiver[T vec.Float] struct {
 	spiller            *spiller
 	clientHosts        clientHosts
 	bufferQuota        *bufferQuota
+	uploads            *uploadScheduler
 	lastFrameUnixNanos *atomic.Int64 // see preAggregator
 	loop               receiverLoop
 	updates            chan<- *update // to the leader loop
@@ -60,7 +61,7 @@ func newUpdateReceiver[T vec.Float](ctx context.Context, l *leader[T]) *updateRe
 		cfg: &n.cfg, log: n.log, subjects: n.subjects, rateLimiter: n.rateLimiter, spiller: n.spiller, clientHosts: l.sessions.clientHosts,
 		bufferQuota: q.bufferQuota, lastFrameUnixNanos: &q.preAggregator.lastFrameUnixNanos, loop: l, updates: l.updates,
 		mu: &n.mu, stateLocked: n.stateLocked, signedVersionLocked: n.signedVersionLocked,
-		ctx: ctx, partialUpdates: map[uint32]*update{}, spooledUpdates: map[uint32]*update{},
+		uploads: l.uploads, ctx: ctx, partialUpdates: map[uint32]*update{}, spooledUpdates: map[uint32]*update{},
 	}
 }
 
@@ -93,6 +94,11 @@ func (in *updateReceiver[T]) handleFrame(m transport.Message) {
 		in.rejectInvalidFrame(host, client, clientState, ledger.BadFrame, "malformed message")
 		return
 	}
+	if message.IsUploadRequest() {
+		in.rateLimiter.chargeSender(host.name, float64(len(m.Data))/uselessBytesPerToken)
+		in.handleUploadRequest(host, client, clientState, message.Bytes, codec.Fragments())
+		return
+	}
 	if r := message.Report; r != nil && r.Fault() != ledger.None {
 		in.rejectInvalidFrame(host, client, clientState, r.Fault(), "impossible report")
 		return
@@ -123,6 +129,35 @@ func (in *updateReceiver[T]) handleFrame(m transport.Message) {
 	default:
 		in.appendFrame(host, &frame, message, len(m.Data))
 	}
+}
+
+// handleUploadRequest validates the announcement of an update, and passes it to the uploadScheduler.
+func (in *updateReceiver[T]) handleUploadRequest(host *workerSession, client uint32, state ledger.Standing, request []byte, frames int) {
+	var r protocol.UploadRequest
+	if protocol.Decode(request, &r) != nil || r.Bytes <= smallUpdateBytes || r.Bytes > frames*compress.MaxFrame {
+		in.rejectInvalidFrame(host, client, state, ledger.BadFrame, "malformed message")
+		return
+	}
+	if r.Seq < state.Seq || r.Seq == state.Seq && !state.Awaited || r.Seq > state.Seq+uint64(in.cfg.Run.Local.Pipeline) {
+		in.rateLimiter.rejectMessage(host.name, ledger.NotAssigned.String(), uselessMessageCost)
+		in.loop.sendClientState(client)
+		return
+	}
+	f, received := new(compress.Frame), 0
+	f.Client, f.Seq = client, r.Seq
+	if u := in.spooledUpdates[client]; u != nil && u.buffer.isWaitingForLog() && u.process == host.process && u.seq == r.Seq {
+		in.acknowledgeFrames(host, f, u)
+		return
+	}
+	if u := in.partialUpdates[client]; u != nil && u.process == host.process && u.seq == r.Seq {
+		received = u.buffer.frameCount()
+	} else {
+		in.dropPartialUpdate(client)
+	}
+	if received != r.Acked {
+		in.acknowledgeFrames(host, f, in.partialUpdates[client])
+	}
+	in.uploads.requestGrant(host, client, r, received, frames)
 }
 
 // frameErrorLabel returns the metric label for a frame's parse error.
@@ -237,7 +272,9 @@ func (in *updateReceiver[T]) appendFrame(host *workerSession, f *compress.Frame,
 			return
 		}
 	}
-	if f.Fragments > 1 && (u.buffer.frameCount()%(protocol.MaxInFlight/4) == 0 || u.buffer.frameCount() == int(f.Fragments)) {
+	received := u.buffer.frameCount()
+	isAnnounced := in.uploads.recordFrames(f.Client, f.Seq, received) // its window may be a single frame
+	if f.Fragments > 1 && (isAnnounced || received%(protocol.MaxInFlight/4) == 0 || received == int(f.Fragments)) {
 		in.acknowledgeFrames(host, f, u)
 	}
 	if u.buffer.frameCount() == int(f.Fragments) {
@@ -262,10 +299,12 @@ func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame,
 	}
 	in.dropPartialUpdate(f.Client)
 	in.warnIfFeedbackLost(host, f)
-	reserve := size * int(f.Fragments)
-	if !in.bufferQuota.reserve(host.name, reserve) {
-		in.rejectOverQuota(host, f.Client, size)
-		return nil
+	reserve := in.uploads.takeReservation(host, f.Client, f.Seq)
+	if reserve == 0 {
+		if reserve = size * int(f.Fragments); !in.bufferQuota.reserve(host.name, reserve) {
+			in.rejectOverQuota(host, f.Client, size)
+			return nil
+		}
 	}
 	u := &update{
 		client: f.Client, worker: host.name, process: host.process, seq: f.Seq, baseVersion: f.Base, report: *report,

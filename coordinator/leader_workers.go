@@ -102,6 +102,7 @@ func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, repl
 		ownerProcess = state.Holders[h.Worker]
 		s = protocol.Sync{Beat: n.newHeartbeatLocked(l.term), Rules: chooseWorkerRules(state.Genesis.Rules, h)}
 	})
+	s.MaxUngrantedBytes = findMaxUngrantedBytes(&n.cfg.Run)
 	isOwner := ownerProcess == h.Process
 	other, what := l.sessions.findConflictingSession(h)
 	switch {

@@ -114,6 +114,7 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		recordsFrames: n.logRecorder != nil, bufferQuota: newBufferQuota(n.modelBytes()), earlyUpdates: map[clientRound]*update{},
 		proposedRoundByClient: map[uint32]uint64{}, assignmentLatencyNanos: map[uint32]int64{},
 	}
+	l.uploads = &uploadScheduler{quota: l.updateQueue.bufferQuota, notify: l.sendNotifications, byClient: map[uint32]*upload{}}
 	l.rules.busy, l.selector.busy = &l.updateQueue.waits.combining, &l.updateQueue.waits.selecting
 	return l
 }

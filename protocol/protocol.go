@@ -183,6 +183,8 @@ type Sync struct {
 	IsDelta bool `json:",omitzero"`
 	// NeedsAllClients is the whole reply of a leader that does not know Hello.Since.
 	NeedsAllClients bool `json:",omitzero"`
+	// MaxUngrantedBytes is the size above which an update needs an UploadRequest; 0 if none does.
+	MaxUngrantedBytes int `json:",omitzero"`
 	// Frozen is the FrozenDigest of the run's problem.
 	Frozen string `json:",omitzero"`
 	// Schema answers Hello.Table; it is nil until the sites have agreed.
@@ -245,6 +247,7 @@ type Notes struct {
 	Newest
 	Task    Task `json:",omitzero"`
 	Clients []Note
+	Grants  []Grant `json:",omitzero"`
 }
 
 // Note is a notification about one client. In a Sync it holds the client's whole state.

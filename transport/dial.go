@@ -226,12 +226,13 @@ func backoffDelay(attempt int) time.Duration {
 
 // natsConn is a connection to a NATS server.
 type natsConn struct {
-	nats            *nats.Conn
-	direct          *directConns // nil if this is itself a direct connection
-	dialer          *dialer
-	log             *zap.Logger
-	handlers        sync.WaitGroup
-	lastAuthWarning time.Time // only onError uses it, which nats.go calls from one goroutine
+	nats                *nats.Conn
+	direct              *directConns // nil if this is itself a direct connection
+	dialer              *dialer
+	log                 *zap.Logger
+	handlers            sync.WaitGroup
+	lastAuthWarning     time.Time // only onError uses it, which nats.go calls from one goroutine
+	lastOverflowWarning time.Time // likewise
 
 	mu     sync.Mutex // orders Close and the start of a handler
 	closed bool
@@ -270,6 +271,11 @@ func (c *natsConn) onError(_ *nats.Conn, sub *nats.Subscription, err error) {
 	fields := []zap.Field{zap.Error(err)}
 	if sub != nil {
 		fields = append(fields, zap.String("subject", sub.Subject))
+	}
+	if errors.Is(err, nats.ErrSlowConsumer) && time.Since(c.lastOverflowWarning) > warningRateLimitWindow {
+		c.lastOverflowWarning = time.Now()
+		c.log.Warn(overflowCause, fields...)
+		return
 	}
 	c.log.Info("NATS reported an error", fields...)
 }

@@ -3,6 +3,7 @@ package transport
 import (
 	"testing"
 
+	"github.com/nats-io/nats.go"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 )
@@ -24,5 +25,18 @@ func TestServerLogIsQuiet(t *testing.T) {
 	}
 	if n := logs.Len(); n != maxWarningsPerWindow {
 		t.Errorf("%d lines of strangers, want %d", n, maxWarningsPerWindow)
+	}
+}
+
+func TestOverflowIsAWarning(t *testing.T) {
+	core, logs := observer.New(zap.WarnLevel)
+	l, c := &serverLog{log: zap.New(core).Sugar()}, &natsConn{log: zap.New(core)}
+	for range 2 {
+		l.Noticef("Server is ready")
+		l.Noticef("pipe - cid:5 - Slow Consumer Detected: MaxPending of %d Exceeded", maxServerPendingBytes)
+		c.onError(nil, nil, nats.ErrSlowConsumer)
+	}
+	if logs.Len() != 2 || logs.FilterMessageSnippet(overflowCause).Len() != 2 {
+		t.Errorf("warnings: %v", logs.All())
 	}
 }

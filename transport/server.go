@@ -39,8 +39,7 @@ const (
 
 const (
 	// maxServerPendingBytes limits the bytes queued for one connection; above it the server closes
-	// the connection. Subscribers drop messages at half that size, which costs less than a
-	// reconnect.
+	// the connection. The leader lets workers have half of that in flight.
 	maxServerPendingBytes = 64 << 20
 	writeDeadline         = 10 * time.Second
 	handshakeTimeout      = 5 * time.Second // covers TLS and nkey authentication on busy machines
@@ -214,8 +213,19 @@ const (
 // earlyClosePattern matches a connection that closed before its handshake, as latency probes do.
 var earlyClosePattern = regexp.MustCompile("TLS handshake error: (EOF|.*connection reset by peer)$")
 
-func (l *serverLog) Noticef(format string, v ...any) { l.log.Debugf("NATS: "+format, v...) }
-func (l *serverLog) Errorf(format string, v ...any)  { l.Warnf(format, v...) }
+// overflowCause explains a full queue, in the server or in a subscriber.
+const overflowCause = "messages arrive faster than their receiver handles them, so some are lost and sent again: check its load and link; " +
+	"workers up to 0.6.0 do not wait for their turn to upload, so upgrade them or lower clients.concurrency"
+
+func (l *serverLog) Noticef(format string, v ...any) {
+	if text := fmt.Sprintf(format, v...); strings.Contains(text, "Slow Consumer Detected: MaxPending") {
+		l.Warnf("%s (%s)", overflowCause, text)
+	} else {
+		l.log.Debug("NATS: " + text)
+	}
+}
+
+func (l *serverLog) Errorf(format string, v ...any) { l.Warnf(format, v...) }
 func (l *serverLog) Warnf(format string, v ...any) {
 	text := fmt.Sprintf("NATS: "+format, v...)
 	if earlyClosePattern.MatchString(text) {

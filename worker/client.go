@@ -43,6 +43,7 @@ type hostedClient[T vec.Float] struct {
 	ackExpectedSince time.Time // since when an acknowledgement is expected; zero if none is
 	deliveredSeq     uint64    // sequence number of the newest fully acknowledged update
 	inSendQueue      bool      // the client is in sender.queue
+	grant            uploadGrant
 
 	wakeAt       time.Time // when the client next needs attention; zero for never
 	inModelQueue bool      // the client is in worker.awaitingModel

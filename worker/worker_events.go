@@ -128,6 +128,12 @@ func (w *worker[T]) handleMessage(m any) error {
 	case protocol.Notes:
 		w.leader.recordNewestVersion(m.Newest)
 		w.startTask(m.Task)
+		for _, g := range m.Grants {
+			if c := w.clientsByID[g.Client]; c != nil && c.outgoingUpdate != nil && c.outgoingUpdate.Seq == g.Seq {
+				c.grant.recordAnswer(g.Frames)
+				w.sender.scheduleSend(c)
+			}
+		}
 		for _, n := range m.Clients {
 			if err := w.handleClientNote(n, nil); err != nil {
 				return err
@@ -155,8 +161,8 @@ func (w *worker[T]) retryAfterOutage() {
 	}
 	w.heartbeats.expedite()
 	for _, c := range w.clients {
-		if c.sentFrames > c.ackedFrames {
-			c.resendCount, c.resendAt = 0, now
+		if c.sentFrames > c.ackedFrames || c.awaitsGrant() {
+			c.resendCount, c.resendAt, c.grant.requestAt = 0, now, now
 			w.wakeups.wakeClientAt(c, now)
 		}
 	}

@@ -147,7 +147,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	w.heartbeats.nameTakenSince = time.Time{}
 	w.handleLeaderHeartbeat(g.answer.Beat)
 	w.heartbeats.lists.RecordExchange(&g.hello, &g.answer)
-	w.leader.term = g.answer.Term
+	w.leader.term, w.leader.maxUngrantedBytes = g.answer.Term, g.answer.MaxUngrantedBytes
 	if w.joinedAt.IsZero() {
 		w.joinedAt = time.Now()
 		if err := w.folder.recordRun(w.Dir, g.answer.Run, g.answer.Rules, w.identity.configYAML); err != nil {

@@ -15,6 +15,7 @@ type leaderView struct {
 	subjects           transport.Subjects // the subjects of the worker's run; zero while the run is unknown
 	newestKnownVersion protocol.Newest    // the newest version that the worker has heard of
 	term               uint64             // raft term of the last leader that answered a heartbeat; only it is sent updates
+	maxUngrantedBytes  int                // from that leader's protocol.Sync
 	lastContact        time.Time          // when the last message from the run's leader arrived
 	lastBusyTime       time.Time          // when the leader last said that its replies are delayed
 	heartbeat          protocol.Beat      // the leader's latest heartbeat

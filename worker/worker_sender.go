@@ -52,12 +52,15 @@ func (s *sender[T]) publishFrames(ctx context.Context) {
 			return
 		case m := <-s.outgoing:
 			b = protocol.AppendFrame(b[:0], m.frame)
-			s.frameCopied <- struct{}{} // the update's buffer may be recycled from now on
-			s.writingFrame.Store(true)
+			s.frameCopied <- struct{}{}           // the update's buffer may be recycled from now on
+			isFrame := !m.frame.IsUploadRequest() // a request must not postpone another client's timeout
+			s.writingFrame.Store(isFrame)
 			if err := link.chooseConn(&m).Publish(m.subject, b); err != nil {
 				s.cfg.Log.Debug("cannot publish a frame", zap.Uint32("client", m.client), zap.Error(err))
 			}
-			s.lastWriteUnixNanos.Store(time.Now().UnixNano())
+			if isFrame {
+				s.lastWriteUnixNanos.Store(time.Now().UnixNano())
+			}
 			s.writingFrame.Store(false)
 		}
 	}
@@ -116,6 +119,7 @@ func (s *sender[T]) scheduleSend(c *hostedClient[T]) {
 	if u != c.outgoingUpdate {
 		s.recordAck(c, now)
 		c.outgoingUpdate, c.frames, c.sentFrames, c.ackedFrames, c.resendAt = u, nil, 0, 0, time.Time{}
+		c.grant = uploadGrant{}
 	}
 	if u == nil {
 		return
@@ -136,10 +140,14 @@ func (s *sender[T]) scheduleSend(c *hostedClient[T]) {
 			s.wakeups.wakeClientAt(c, c.resendAt)
 		} else {
 			c.sentFrames = c.ackedFrames
+			c.grant.revoke()
 			if c.resendCount++; c.resendCount%resendsBeforeFailover == 0 {
 				s.leaderConn().SwitchServer()
 			}
 		}
+	}
+	if c.awaitsGrant() && now.Before(c.grant.requestAt) {
+		s.wakeups.wakeClientAt(c, c.grant.requestAt)
 	}
 	if !c.inSendQueue && c.canPublish() {
 		c.inSendQueue = true
@@ -147,9 +155,13 @@ func (s *sender[T]) scheduleSend(c *hostedClient[T]) {
 	}
 }
 
-// canPublish reports whether c has an unsent frame that fits into the send window.
+// canPublish reports whether c has an unsent frame that fits into the send window, or must ask for a grant.
 func (c *hostedClient[T]) canPublish() bool {
-	return c.outgoingUpdate != nil && c.sentFrames < len(c.frames) && c.sentFrames < c.ackedFrames+protocol.MaxInFlight
+	if c.awaitsGrant() {
+		return !time.Now().Before(c.grant.requestAt)
+	}
+	return c.outgoingUpdate != nil && c.sentFrames < min(len(c.frames), c.ackedFrames+protocol.MaxInFlight) &&
+		c.grant.allowsFrame(c.sentFrames)
 }
 
 // nextFrame returns the next frame and the channel to send it on, which is nil if there is no
@@ -158,7 +170,10 @@ func (s *sender[T]) nextFrame() (outgoingFrame, chan<- outgoingFrame) {
 	for len(s.queue) > 0 && s.leader.term == s.leader.heartbeat.Term {
 		if c := s.queue[0]; c.canPublish() {
 			f := protocol.Frame{Bytes: c.frames[c.sentFrames]}
-			if c.sentFrames == 0 {
+			u, limit := c.outgoingUpdate, s.leader.maxUngrantedBytes // known only now that this leader has answered
+			if c.grant.isRequired = limit > 0 && len(u.Frames) > limit; c.awaitsGrant() {
+				f = protocol.UploadRequest{Seq: u.Seq, Bytes: len(u.Frames), Acked: c.ackedFrames}.AsFrame()
+			} else if c.sentFrames == 0 {
 				if f.Report = &c.outgoingUpdate.Report; s.cfg.Run.Privacy.Enabled() {
 					f.Report = f.Report.Disclosed()
 				}
@@ -177,6 +192,13 @@ func (s *sender[T]) nextFrame() (outgoingFrame, chan<- outgoingFrame) {
 // recordFrameSent records that the publisher has taken the frame from nextFrame.
 func (s *sender[T]) recordFrameSent() error {
 	c, now := s.queue[0], time.Now()
+	if c.awaitsGrant() {
+		if c.grant.recordRequest(); c.grant.unanswered%(resendsBeforeFailover+1) == 0 && !transport.IsTransmitting(s.leaderConn()) {
+			s.leaderConn().SwitchServer()
+		}
+		s.wakeups.wakeClientAt(c, c.grant.requestAt)
+		return nil
+	}
 	if s.lastSender != nil && s.lastSender != c {
 		s.lastSender.lastWriteAt = time.Unix(0, s.lastWriteUnixNanos.Load())
 	}
@@ -210,6 +232,7 @@ func (s *sender[T]) applyAck(c *hostedClient[T], n protocol.Note, requestedAt ti
 	switch {
 	case received > c.ackedFrames:
 		s.recordAck(c, now)
+		c.grant.recordAnswer(0)
 		c.ackedFrames, c.ackedAt, c.resendAt = received, now, now.Add(s.resendTimeout(c))
 		if c.sentFrames = max(c.sentFrames, received); c.sentFrames > received {
 			c.ackExpectedSince = now
@@ -219,12 +242,14 @@ func (s *sender[T]) applyAck(c *hostedClient[T], n protocol.Note, requestedAt ti
 		}
 	case received < c.ackedFrames && (requestedAt.IsZero() || requestedAt.After(c.ackedAt)): // the leader has lost frames
 		c.ackedFrames, c.sentFrames = received, received
+		c.grant.revoke()
 	}
 }
 
 // resetSendState makes the client resend everything, because a new leader has none of its frames.
 func (c *hostedClient[T]) resetSendState() {
 	c.sentFrames, c.ackedFrames, c.deliveredSeq, c.resendCount, c.ackExpectedSince = 0, 0, 0, 0, time.Time{}
+	c.grant = uploadGrant{}
 }
 
 // resendAfterSilence resends the unacknowledged frames at once if they may have gone to a server
