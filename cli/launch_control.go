@@ -231,7 +231,17 @@ type launchStopCmd struct{ launchArg }
 
 // Run ends the run, as weir nodes stop does.
 func (c *launchStopCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.withBackend(term, func(_ *launch.Launch, b launch.Backend) error { return b.StopRun(ctx) })
+	return c.withBackend(term, func(_ *launch.Launch, b launch.Backend) error { return b.ControlRun(ctx, "stop") })
+}
+
+type launchLeadCmd struct {
+	launchArg
+	Node string `arg:"" help:"The node's name, as weir launch status shows it."`
+}
+
+// Run moves the leadership, as weir nodes lead does.
+func (c *launchLeadCmd) Run(ctx context.Context, term console.Terminal) error {
+	return c.withBackend(term, func(_ *launch.Launch, b launch.Backend) error { return b.ControlRun(ctx, "lead", c.Node) })
 }
 
 type launchScaleCmd struct {

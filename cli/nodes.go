@@ -16,6 +16,7 @@ import (
 type nodesCmd struct {
 	Add    nodesAddCmd    `cmd:"" help:"Add a new coordinator node to the run."`
 	Remove nodesRemoveCmd `cmd:"" help:"Remove a coordinator node permanently."`
+	Lead   nodesLeadCmd   `cmd:"" help:"Make a node the leader."`
 	Rescue nodesRescueCmd `cmd:"" help:"Recover from one node after a majority has lost its data."`
 	Stop   nodesStopCmd   `cmd:"" help:"Stop the run. Every node writes its record."`
 	Retire nodesRetireCmd `cmd:"" help:"Remove a client that will not return from the run."`
@@ -66,6 +67,27 @@ type nodesRemoveCmd struct {
 func (c *nodesRemoveCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.sendControlRequest(ctx, term, c.ID+" is removed", func(config.Cluster) (protocol.Control, error) {
 		return protocol.Control{Remove: c.ID}, nil
+	})
+}
+
+type nodesLeadCmd struct {
+	operatorFlags
+	ID string `arg:"" help:"The node's name."`
+}
+
+func (nodesLeadCmd) Help() string {
+	return `The leader receives every update and sends it to all other nodes, so it should have the fastest link. The run pauses
+until the node has the whole log, and loses no update. A later election may choose any node.
+
+Example:
+
+  weir nodes lead node-2 --config run.yaml --cluster cluster.yaml --keys keys/operator`
+}
+
+// Run moves the leadership.
+func (c *nodesLeadCmd) Run(ctx context.Context, term console.Terminal) error {
+	return c.sendControlRequest(ctx, term, c.ID+" is the leader", func(config.Cluster) (protocol.Control, error) {
+		return protocol.Control{Lead: c.ID}, nil
 	})
 }
 

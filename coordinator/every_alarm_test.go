@@ -80,6 +80,9 @@ const calmBefore = 220 * time.Second
 // the test prints the fault, the seconds until it was named, and the text.
 func TestEveryAlarm(t *testing.T) {
 	tested := map[string]bool{web.RepeatedElections: true, web.LaggingNode: true} // by TestClusterAlarms
+
+	// A lab has no network interface: see TestLeaderLinkAlarmNamesItsCommand and package linkmeter.
+	tested[web.LeaderLink] = true
 	for _, c := range []struct {
 		kind, fault, sets string
 		begin             func(*alarmLab)

@@ -59,10 +59,13 @@ func (l *leader[T]) executeControl(ctx context.Context, c protocol.Control) erro
 	case c.Remove != "":
 		l.n.log.Info("operator requested removing a node", zap.String("removed", c.Remove))
 		return l.n.quorum.Remove(ctx, c.Remove)
+	case c.Lead != "":
+		l.n.log.Info("operator requested another leader", zap.String("successor", c.Lead))
+		return l.n.quorum.TransferLeadershipTo(c.Lead) // outlasts this term
 	case c.Retire != nil:
 		return l.retireClient(ctx, *c.Retire)
 	}
-	return errors.New("unknown operator command: expected stop, add a node, remove a node or retire a client")
+	return errors.New("unknown operator command: expected stop, add a node, remove a node, move the leadership or retire a client")
 }
 
 // retireClient removes a client's share from the run. With secure aggregation, its whole group goes.

@@ -71,7 +71,10 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		updates:         make(chan *update, 64),
 		eventLoopCalls:  make(chan func(), 64),
 		wake:            make(chan struct{}, 1),
-		proposer:        newBatchProposer(n.quorum.Propose),
+		proposer: newBatchProposer(func(e raft.Log) raft.ApplyFuture {
+			n.counters.proposedBytes.Add(uint64(len(e.Data) + len(e.Extensions)))
+			return n.quorum.Propose(e)
+		}),
 	}
 	l.sessions = newSessionTable(&n.cfg, n.log)
 	l.exchanges = newExchangeTable(term, n.cfg.Run.Clients.Capacity())

@@ -121,6 +121,7 @@ func (o *nodeMonitor) runLinkMeter(ctx context.Context) {
 	if _, hidesSizes := o.cfg.Run.Privacy.Client(); hidesSizes || !o.hasNetworkAddress() {
 		return
 	}
+	var saturation linkmeter.SaturationDetector
 	tick := time.NewTicker(linkmeter.SampleInterval)
 	defer tick.Stop()
 	for {
@@ -134,6 +135,14 @@ func (o *nodeMonitor) runLinkMeter(ctx context.Context) {
 			counters = linkmeter.ReadCounters()
 		}
 		o.counters.link.AddSample(time.Now(), counters)
+		last, committed, slowestSync := o.quorum.ReadLogProgress()
+		if counters == nil || !o.isLeader() || 2*slowestSync >= linkmeter.MinCommitDelay { // two writes would explain the delay
+			saturation = linkmeter.SaturationDetector{}
+		}
+		o.alarms.SetLeaderLink(o.cfg.Node, saturation.AddSample(linkmeter.LeaderSample{
+			At: time.Now(), LastIndex: last, CommitIndex: committed,
+			ProposedBytes: o.counters.proposedBytes.Load(), SentBytes: o.counters.link.CountSentBytes(),
+		}))
 	}
 }
 
@@ -156,6 +165,7 @@ type counters struct {
 	rejectedByReason     map[string]uint64      // rejected messages by reason
 	verdicts             map[web.Verdict]uint64 // verdicts of the entries that this node has applied
 	preAggregatedUpdates atomic.Uint64          // updates that this node proposed only as part of a pre-aggregated sum
+	proposedBytes        atomic.Uint64          // of the entries that this node has proposed
 	clockJumps           atomic.Uint64          // jumps of the wall clock
 	link                 linkmeter.Meter        // traffic of this node's machine
 }

@@ -468,13 +468,14 @@ func DecodeOffer(b []byte) (o Offer, part []byte, err error) {
 // NoSuchClient begins the error for a Control that names a client which never joined.
 const NoSuchClient = "the run has no client"
 
-// Control is an operator's command: stop the run, add a node, remove one, or retire a client.
+// Control is an operator's command: stop the run, add a node, remove one, make one the leader, or retire a client.
 type Control struct {
 	Name   string  // name of the intended run; the leader refuses commands for any other run
 	Stop   string  `json:",omitempty"` // the reason for stopping the run
 	Add    string  `json:",omitempty"` // name of the node to add
 	Remove string  `json:",omitempty"` // name of the node to remove
 	Retire *uint32 `json:",omitempty"` // ID of the client to retire
+	Lead   string  `json:",omitempty"` // name of the node that is to lead
 }
 
 // Reply answers a Control or a Result.

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -22,6 +23,36 @@ func (s *Server) TransferLeadership() {
 	if s.IsLeader() {
 		s.stepDown(term)
 	}
+}
+
+// transferTimeout bounds TransferLeadershipTo. Raft gives up after one election timeout, in which a slow
+// link may not have carried the successor's missing entries, so the transfer is repeated.
+const transferTimeout = 10 * time.Second
+
+// TransferLeadershipTo makes a voter the leader, by raft's leadership transfer. Proposals fail meanwhile.
+func (s *Server) TransferLeadershipTo(node string) error {
+	voters := listVoters(s.raft)
+	i := slices.IndexFunc(voters, func(v raft.Server) bool { return nodeNameFromServerID(v.ID) == node })
+	switch {
+	case i < 0:
+		return fmt.Errorf("%s is not a voting node of this run: weir status lists the nodes", node)
+	case !s.IsLeader():
+		return raft.ErrNotLeader
+	case node != s.cfg.Node && !s.IsInContact(node):
+		return fmt.Errorf("%s does not answer the leader %s: start it, or choose another node", node, s.cfg.Node)
+	}
+	for began := time.Now(); time.Since(began) < transferTimeout; {
+		if _, leader := s.raft.LeaderWithID(); leader == voters[i].ID {
+			return nil
+		}
+		if s.IsLeader() { // raft refuses a second transfer during the first, and its future may never end in a shutdown
+			s.raft.LeadershipTransferToServer(voters[i].ID, voters[i].Address)
+		}
+		if !s.electionFilter.awaitDelay(pacemakerInterval) {
+			return raft.ErrLeadershipLost
+		}
+	}
+	return fmt.Errorf("%s has not become the leader within %v: check with weir status that it has caught up, and retry", node, transferTimeout)
 }
 
 func (s *Server) hasReachableVoter() bool {

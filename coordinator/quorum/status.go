@@ -43,6 +43,12 @@ func (s *Server) appliedIndex() uint64 {
 	return max(applied, queued)
 }
 
+// ReadLogProgress returns the indexes of the newest entry and of the newest committed one, and the 99th
+// percentile of the write latency of the cluster's slowest disk.
+func (s *Server) ReadLogProgress() (last, committed uint64, slowestSync time.Duration) {
+	return s.raft.LastIndex(), s.raft.CommitIndex(), time.Duration(s.membership.slowestSync.Load())
+}
+
 // SyncStats summarises the latency of disk writes.
 type SyncStats struct {
 	Count   int // finished writes; 0 for a server in memory

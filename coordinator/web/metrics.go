@@ -91,7 +91,7 @@ var metrics = []metric{
 		for _, kind := range []string{
 			HungClient, SlowClient, SlowLink, SlowDisk, LateClient, IdleClient, FailingClient, LargeUpdates, StaleUpdates, AccuracyDrop,
 			WorkerDisk,
-			FullDisk, ExpiringKeys, RepeatedElections, LaggingNode,
+			FullDisk, ExpiringKeys, RepeatedElections, LaggingNode, LeaderLink,
 		} {
 			set(float64(m.Alarms[kind]), kind)
 		}

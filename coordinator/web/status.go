@@ -111,6 +111,7 @@ const (
 	ExpiringKeys      = "expiring keys"
 	RepeatedElections = "repeated elections"
 	LaggingNode       = "lagging node"
+	LeaderLink        = "leader link"
 	MoreAlarms        = "more"
 )
 

@@ -23,8 +23,8 @@ type Backend interface {
 	Update(ctx context.Context, p Project) error
 	// Observe returns how far the launch has come.
 	Observe(ctx context.Context) (State, error)
-	// StopRun ends the run for good, as weir nodes stop does.
-	StopRun(ctx context.Context) error
+	// ControlRun runs a subcommand of weir nodes, such as stop, with the operator's keys.
+	ControlRun(ctx context.Context, command ...string) error
 	// Fetch copies the results into dir: those of a run as scripts/cluster collect unpacks them. The
 	// error is a *MissingResults if only some processes' files are lacking.
 	Fetch(ctx context.Context, dir string, stage Stage) error

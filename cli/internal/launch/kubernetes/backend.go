@@ -185,9 +185,9 @@ func (k *backend) explainRefusal(ctx context.Context, o observation) string {
 	return ""
 }
 
-// StopRun implements launch.Backend.
-func (k *backend) StopRun(ctx context.Context) error {
-	if err := k.requireKind("stop", launch.KubernetesRun); err != nil {
+// ControlRun implements launch.Backend.
+func (k *backend) ControlRun(ctx context.Context, command ...string) error {
+	if err := k.requireKind(command[0], launch.KubernetesRun); err != nil {
 		return err
 	}
 	o, err := k.observeLaunch(ctx)
@@ -195,7 +195,7 @@ func (k *backend) StopRun(ctx context.Context) error {
 		return err
 	}
 	err = errors.New(cmp.Or(o.findFailure(k.Nodes, time.Now()), strings.Join(o.explainDelays(time.Now()), "\n"), "no node runs yet"))
-	args := launch.BuildControlArgs(podConfig, podCluster, podOperatorKeys, "stop")
+	args := launch.BuildControlArgs(podConfig, podCluster, podOperatorKeys, command...)
 	for _, p := range o.selectItems("Pod", "node").selectReachable() {
 		if err = k.runInPod(ctx, p.Metadata.Name, nil, k.term.Out, args...); err == nil {
 			break

@@ -196,8 +196,8 @@ func (s *backend) CopyLogs(_ context.Context, dir string) error {
 	return nil
 }
 
-// StopRun implements launch.Backend.
-func (s *backend) StopRun(ctx context.Context) error {
+// ControlRun implements launch.Backend.
+func (s *backend) ControlRun(ctx context.Context, command ...string) error {
 	jobs, err := s.listJobs(ctx)
 	if err != nil {
 		return err
@@ -210,7 +210,7 @@ func (s *backend) StopRun(ctx context.Context) error {
 		return err
 	}
 	args := launch.BuildControlArgs(s.JoinPath(launch.ProjectFolder, record.ConfigFile), s.JoinPath(launch.ClusterFile),
-		s.JoinPath(launch.KeysFolder, launch.OperatorKeys), "stop")
+		s.JoinPath(launch.KeysFolder, launch.OperatorKeys), command...)
 	return s.run(ctx, nil, nil, s.term.Out, self, args...)
 }
 

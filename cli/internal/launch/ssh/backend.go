@@ -232,13 +232,13 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 	return state, nil
 }
 
-// StopRun implements launch.Backend.
-func (s *backend) StopRun(ctx context.Context) error {
+// ControlRun implements launch.Backend.
+func (s *backend) ControlRun(ctx context.Context, command ...string) error {
 	h, in, err := s.inspectLaunch(ctx)
 	if err != nil {
 		return err
 	}
-	return s.controlNodes(ctx, h, in, s.term.Out, "stop")
+	return s.controlNodes(ctx, h, in, s.term.Out, command...)
 }
 
 // Fetch implements launch.Backend. The record of one node is enough.
