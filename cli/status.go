@@ -231,7 +231,11 @@ func printStatus(out io.Writer, s web.Status, filter web.ClientQuery) error {
 	s.Clients = found[first:end]
 	lines = append(append(lines, ""), display.FormatColumns(nodeRows(s))...)
 	if len(s.Workers) > 0 {
-		lines = append(append(lines, ""), display.FormatColumns(workerRows(s))...)
+		var note string
+		s.Workers, note = s.SelectShownWorkers()
+		if lines = append(append(lines, ""), display.FormatColumns(workerRows(s))...); note != "" {
+			lines = append(lines, note)
+		}
 	}
 	lines = append(append(lines, ""), display.FormatColumns(clientRows(s))...)
 	if end-first < all {

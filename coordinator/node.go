@@ -20,6 +20,7 @@ import (
 	"weir/coordinator/raftlog"
 	"weir/coordinator/replay"
 	"weir/coordinator/web"
+	"weir/internal/capacity"
 	"weir/internal/dirlock"
 	"weir/internal/forkjoin"
 	"weir/ledger"
@@ -42,6 +43,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.validate(); err != nil {
 		return err
 	}
+	cfg.checkDescriptors(capacity.ReadOpenFileLimit())
 	if cfg.Run.Problem.Float64() {
 		return openProblemAndRun[float64](ctx, cfg)
 	}

@@ -206,10 +206,11 @@ func (c *Config) planResources(dim int) (p resourcePlan, err error) {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		limit = min(limit, debug.SetMemoryLimit(-1))
 	}
-	model := vectorBytes(c.Run, dim)
-	lacksMemory := model >= minSpilledModelBytes && limit < maxBytesWithoutSpilling(c.Run, dim)
+	model, connections := vectorBytes(c.Run, dim), EstimateConnectionBytes(c.countConnectingWorkers())
+	lacksMemory := model >= minSpilledModelBytes && limit < maxBytesWithoutSpilling(c.Run, dim)+connections
 	p.spills = model > maxInMemoryModelBytes || lacksMemory || c.alwaysSpill
 	p.Need = estimateNeed(c.Run, dim, p.spills)
+	p.Memory.Max += connections
 	if p.sums = !p.spills; p.spills && len(c.Members) > 1 { // alone, a node would save only writes to its own disk
 		extra := spilledSumBytes(c.Run, dim)
 		if p.sums = extra <= spillSlackBytes/4 || p.Memory.Max+extra <= limit; p.sums {

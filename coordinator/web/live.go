@@ -208,11 +208,15 @@ func workerTable(s *Status) report.Table {
 		Note: "Times are means of a round. A worker marked as gone disconnected without leaving the run.",
 		Head: []string{"", "process", "joined", "clients", "rounds", "compute", "transfers", "throughput"},
 	}
+	shown, note := s.SelectShownWorkers()
+	if note != "" {
+		t.Note += " " + note
+	}
 	longest := 0.0
-	for _, w := range s.Workers {
+	for _, w := range shown {
 		longest = max(longest, max(w.Totals.ComputeSeconds, w.Totals.TransferSeconds)/float64(max(1, w.Totals.Rounds)))
 	}
-	for _, w := range s.Workers {
+	for _, w := range shown {
 		joined := chart.Time(w.Joined) + " ago"
 		if w.Gone {
 			joined = "gone"

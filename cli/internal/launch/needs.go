@@ -55,7 +55,7 @@ func EstimateNeeds(cfg config.Config, parameters, workers, cpus, gpus int) Needs
 		modelBytes *= 2
 	}
 	node, own := coordinator.EstimateNeed(cfg, parameters), worker.EstimateNeed(cfg, parameters, clients, max(cpus, trainers))
-	n.NodeMemory = node.Memory.Max>>20 + 1
+	n.NodeMemory = (node.Memory.Max+coordinator.EstimateConnectionBytes(workers))>>20 + 1
 	n.WorkerMemory = (own.Memory.Max+int64(trainers)*(trainerOverheadBytes+trainerModelCopies*modelBytes))>>20 + 1
 	n.NodeDisk, n.WorkerDisk = minClaimGiB+node.Disk.Max>>30, minClaimGiB+own.Disk.Max>>30
 	return n
