@@ -122,11 +122,12 @@ func maxMemoryBytes[T vec.Float](run *config.Config, dim, clients, cores int) in
 	modelBytes, active := int64(dim)*int64(vec.Size[T]()), min(clients, run.InFlight())
 	cores = min(cores, active)
 	versions, deltas := 3+active, cores // the newest, the next, the evaluated one, and each round's base
+	directions := versions
 	if hasTwoVectors(run, modelBytes, clients) {
-		versions, deltas = 2, 0
+		versions, deltas, directions = 2, 0, 1
 	}
-	if run.Selection.Directed() { // each version has a direction
-		versions *= 2
+	if run.Selection.Directed() {
+		versions += directions
 	}
 	if run.Local.Start == "predicted" { // each round's previous version, its start, and the deltas that no version includes
 		versions, deltas = versions+1+active, deltas+cores+active*(run.Local.Pipeline+2)

@@ -29,6 +29,8 @@ type modelCache[T vec.Float] struct {
 
 	keepPrevious   bool // keep the previous version, for predicted starts
 	trackDirection bool // selection compares updates with the model's direction
+	// isBaseOfRound reports whether a round may read a version's direction. If it is nil, any holder may.
+	isBaseOfRound func(*modelVersion[T]) bool
 
 	deltaSizes              []int // by version, oldest first: bytes of the delta frames that produced it
 	unreportedDownloadBytes int   // downloaded bytes that no round has accounted for yet
@@ -60,7 +62,7 @@ func (m *modelCache[T]) allocate() *modelVersion[T] {
 // add makes a downloaded version the newest.
 func (m *modelCache[T]) add(d *download[T]) {
 	if m.trackDirection && m.newest != nil { // skipped versions count as one movement
-		d.target.direction = m.newest.direction.WriteMoved(m.vectors.get(), m.newest.X, d.target.X)
+		d.target.direction = m.moveDirection(d.target.X)
 	}
 	old := m.newest
 	if m.keepPrevious {
@@ -76,6 +78,21 @@ func (m *modelCache[T]) add(d *download[T]) {
 	m.deltaSizes = m.deltaSizes[max(0, len(m.deltaSizes)-maxDeltaSizes):]
 	m.unreportedDownloadBytes += d.bytes
 	m.newest = m.retain(d.target)
+}
+
+// moveDirection returns the direction after a move from the newest version to next. It takes over that
+// version's vector unless a round still needs it, which saves one model of memory.
+func (m *modelCache[T]) moveDirection(next []T) selection.Direction[T] {
+	v, d := m.newest, m.newest.direction
+	if d == nil || v.refCount > 1 && (m.isBaseOfRound == nil || m.isBaseOfRound(v)) {
+		return d.WriteMoved(m.vectors.get(), v.X, next)
+	}
+	tile := make([]T, min(len(d), 1<<12))
+	for lo := 0; lo < len(d); lo += len(tile) {
+		copy(d[lo:], d[lo:].WriteMoved(tile[:min(len(tile), len(d)-lo)], v.X[lo:], next[lo:]))
+	}
+	v.direction = nil
+	return d
 }
 
 // downloadBytesSince returns the size of the download that brings a client from version have-1 to

@@ -31,3 +31,22 @@ func TestDirectionsAreRecycled(t *testing.T) {
 		t.Errorf("%d vectors for three versions at a time", len(vectors))
 	}
 }
+
+// Without a round on the old version, the direction moves in place, to the same bits.
+func TestOneDirectionServesAllVersions(t *testing.T) {
+	m := modelCache[float32]{vectors: &vectorPool[float32]{dim: 10_001}, trackDirection: true}
+	m.isBaseOfRound = func(*modelVersion[float32]) bool { return false }
+	m.add(&download[float32]{target: m.allocate()})
+	var want selection.Direction[float32]
+	for i := range 5 {
+		evaluated, v := m.retain(m.newest), m.allocate()
+		for j := range v.X {
+			v.X[j] = float32(j) / float32(i+3)
+		}
+		want = want.Moved(evaluated.X, v.X)
+		m.add(&download[float32]{target: v})
+		if m.release(evaluated); !slices.Equal(v.direction, want) || len(m.vectors.free) != 1 {
+			t.Fatalf("version %d: the direction differs, or there are %d spare vectors instead of 1", i+1, len(m.vectors.free))
+		}
+	}
+}

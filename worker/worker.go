@@ -115,6 +115,9 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 		downloader: downloader[T]{reader: reader, results: make(chan *download[T], 1), backoff: backoff{random: random}},
 	}
 	w.identity = newRunIdentity(&w.Config, d)
+	w.models.isBaseOfRound = func(v *modelVersion[T]) bool {
+		return slices.ContainsFunc(w.clients, func(c *hostedClient[T]) bool { return c.round != nil && c.round.base == v })
+	}
 	w.takesTurns = hasTwoVectors(&cfg.Run, modelBytes, n)
 	w.pool = trainingPool[T]{
 		codec: codec, rules: client.NewRules(cfg.Run.Ledger(), cfg.Run.Seed, cfg.Run.Local.StepRule()),
