@@ -9,6 +9,7 @@ type benchCmd struct {
 	Methods   bench.MethodsCmd   `cmd:"" help:"Measure the cost of an update and of a compressed version for a large model."`
 	Waterfill bench.WaterfillCmd `cmd:"" help:"Measure the speed of water-filling."`
 	Ingest    bench.IngestCmd    `cmd:"" help:"Measure how many updates per second a cluster commits."`
+	Workers   bench.WorkersCmd   `cmd:"" help:"Measure what many workers cost a cluster."`
 	Selection bench.SelectionCmd `cmd:"" help:"Measure client selection among a million clients."`
 	Trainer   bench.TrainerCmd   `cmd:"" help:"Measure the overhead that weir adds to external trainers."`
 }

@@ -156,7 +156,7 @@ func (c *IngestCmd) measure(ctx context.Context, k ingestCase, nodes int) (inges
 	if err != nil {
 		return ingestResult{}, err
 	}
-	cluster, err := startNodes(ctx, group, supervisor, dir, cfg, nodes)
+	cluster, err := startNodes(ctx, group, supervisor, dir, cfg, nodes, 1)
 	if err != nil {
 		return ingestResult{}, err
 	}
@@ -195,9 +195,9 @@ func totalCPUTime(pids map[string]int) (used time.Duration) {
 
 // startNodes starts a coordinator with this number of nodes.
 func startNodes(ctx context.Context, group *errgroup.Group, supervisor *supervise.Group, dir string, cfg config.Config,
-	nodes int,
+	nodes, workers int,
 ) (config.Cluster, error) {
-	text, err := local.NewClusterFile(nodes, 1, cfg.Clients.Count)
+	text, err := local.NewClusterFile(nodes, workers, cfg.Clients.Count)
 	if err != nil {
 		return config.Cluster{}, err
 	}
