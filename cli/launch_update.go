@@ -14,13 +14,14 @@ import (
 	"weir/cli/internal/runfolder"
 	"weir/config"
 	"weir/internal/ending"
+	"weir/internal/semantics"
 	"weir/internal/words"
 	"weir/record"
 )
 
 type launchUpdateCmd struct {
 	launchArg
-	Set []string `sep:"none" placeholder:"KEY=VALUE" help:"Change a key of the section stop, also of a finished run. May be repeated."`
+	Set []string `sep:"none" placeholder:"KEY=VALUE" help:"Change local.lr, or a key of the section stop, also of a finished run. May be repeated."`
 }
 
 func (launchUpdateCmd) Help() string {
@@ -30,7 +31,7 @@ results so far are fetched first, and code.json records the version after which 
 Examples:
 
   weir launch update launches/train
-  weir launch update launches/train --set stop.versions=2000`
+  weir launch update launches/train --set stop.versions=2000 --set local.lr=0.01`
 }
 
 // Run continues a run with the present files of its project.
@@ -40,11 +41,19 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 		if err != nil {
 			return err
 		}
-		project, err := packLaunchedRun(filepath.Join(l.Source, record.ConfigFile), cfg, l.Spec) // only the file's folder counts
+		steering := runfolder.Steering(c.Set)
+		results, err := fetchBeforeUpdate(ctx, term, l, b)
 		if err != nil {
 			return err
 		}
-		results, err := fetchBeforeUpdate(ctx, term, l, b, len(c.Set) > 0)
+		if err := checkUpdatable(l, results, cfg, steering.ChangesStop()); err != nil {
+			return err
+		}
+		cfg, rateNotice, err := steering.LoadConfig(l.JoinPath(launch.SourceConfigFile), results)
+		if err != nil {
+			return err
+		}
+		project, err := packLaunchedRun(filepath.Join(l.Source, record.ConfigFile), cfg, l.Spec) // only the file's folder counts
 		if err != nil {
 			return err
 		}
@@ -61,6 +70,10 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 			kept += ", except for " + display.ReplaceUnprintable(strings.Join(c.Set, ", "))
 		}
 		fmt.Fprintf(term.Err, "weir: %s; %s\n", notice, kept)
+		if rateNotice != "" {
+			fmt.Fprintln(term.Err, "weir: "+rateNotice)
+		}
+		warnOfIgnoredKeys(term, l, cfg)
 		err = startLaunch(ctx, term, l, b)
 		if undone := (*launch.UndoneError)(nil); errors.As(err, &undone) { // only the start was undone
 			return fmt.Errorf("%w\nthe launch has the new code, but does not run: correct the error, and repeat this command", undone.Cause)
@@ -75,24 +88,22 @@ func (c *launchUpdateCmd) loadConfig(l *launch.Launch) (config.Config, error) {
 	if err != nil || len(c.Set) == 0 {
 		return before, err
 	}
-	for _, set := range c.Set {
-		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(key+".", "stop.") {
-			return before, console.Usagef("--set %s: %s cannot change during a run, only the keys of the section stop: "+
-				"give a new launch the fetched model as problem.start", set, key)
-		}
+	if err := runfolder.Steering(c.Set).CheckKeys(); err != nil {
+		return before, err
 	}
 	cfg, err := l.LoadSourceConfig(c.Set...)
 	if err != nil {
 		return cfg, err
 	}
+	cfg.Local.LR = before.Local.LR // a new rate begins at a version that only the results tell
 	if differences := config.DifferencesExceptStop(before.Shared(), cfg.Shared()); len(differences) > 0 {
 		return cfg, console.Usagef("--set: another key follows from the stop conditions, and cannot change: %s", differences[0])
 	}
 	return cfg, cfg.CheckResumedStop(before.Shared())
 }
 
-// fetchBeforeUpdate returns the folder with the results so far, or why the run cannot take other code.
-func fetchBeforeUpdate(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend, isExtended bool) (string, error) {
+// fetchBeforeUpdate returns the folder with the results so far of a run that does not train.
+func fetchBeforeUpdate(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend) (string, error) {
 	state, err := b.Observe(ctx)
 	if err != nil {
 		return "", err
@@ -100,22 +111,30 @@ func fetchBeforeUpdate(ctx context.Context, term console.Terminal, l *launch.Lau
 	if state.Stage == launch.Running {
 		return "", console.Usagef("%s is running: first use %s", l.Name, l.FormatCommand("pause"))
 	}
-	results, err := new(launchFetchCmd).fetchResultsLocked(ctx, term, l, b, state.Stage)
-	if err != nil {
-		return "", err
+	return new(launchFetchCmd).fetchResultsLocked(ctx, term, l, b, state.Stage)
+}
+
+// checkUpdatable refuses a run that has ended for good, or that the stop conditions of cfg would end at once.
+func checkUpdatable(l *launch.Launch, results string, cfg config.Config, isExtended bool) error {
+	s, isComplete, _ := record.ReadSummary(results) // the fetch has read it
+	if !isComplete || !hasEnded(s) || s.StoppedBy == ending.Error {
+		return nil
 	}
-	switch s, isComplete, _ := record.ReadSummary(results); {
-	case !isComplete || !hasEnded(s) || s.StoppedBy == ending.Error:
+	next := runfolder.AdviseLaterStop(cfg.Stop, s)
+	switch {
 	case s.StoppedBy == ending.Diverged:
-		return "", console.Usagef("%s has ended (%s): %s", l.Name, s.StoppedBy, adviseAfterDivergence(results, s))
+		next = adviseAfterDivergence(results, s)
+	case s.StoppedBy == ending.Scripts && semantics.Has(cfg.Rules(), semantics.ExtendedScripts):
+		next = runfolder.AdviseAfterScripts(results, cfg.Stop, s.Versions)
 	case !config.IsStopCondition(s.StoppedBy):
-		return "", console.Usagef("%s has ended (%s): %s", l.Name, s.StoppedBy,
-			adviseNewLaunch(filepath.Join(results, record.ResultFiles[0])))
+		next = adviseNewLaunch(filepath.Join(results, record.ResultFiles[0]))
 	case !isExtended:
-		return "", console.Usagef("%s has ended (%s): to train it further, repeat this command with a later stop.%[2]s after --set",
-			l.Name, s.StoppedBy)
+		next = "to train it further, repeat this command with a later stop." + s.StoppedBy + " after --set"
 	}
-	return results, nil
+	if next == "" {
+		return nil
+	}
+	return console.Usagef("%s has ended (%s): %s", l.Name, s.StoppedBy, next)
 }
 
 // adviseAfterDivergence never names the final model, which the divergence has ruined.
@@ -156,11 +175,23 @@ func recordLaunchedCode(l *launch.Launch) error {
 	return runfolder.RecordClusterCode(context.Background(), l.Dir, cfg, false, nil)
 }
 
-// warnOfUnsentEdits names the source files that differ from the launch's.
+// warnOfIgnoredKeys names the keys that the user has edited in the config's file, and that the run does not have.
+func warnOfIgnoredKeys(term console.Terminal, l *launch.Launch, cfg config.Config) {
+	if keys := l.ConfigFile.ListIgnoredEdits(cfg); len(keys) > 0 {
+		fmt.Fprintf(term.Err, "weir: warning: the run ignores your edits of %s in %s: only %s --set changes local.lr and the section stop\n",
+			display.ReplaceUnprintable(strings.Join(keys, ", ")), filepath.Base(l.ConfigFile.Path), l.FormatCommand("update"))
+	}
+}
+
+// warnOfUnsentEdits names the keys and source files that differ from the launch's.
 func warnOfUnsentEdits(term console.Terminal, l *launch.Launch) {
 	cfg, err := l.LoadSourceConfig()
-	code, codeErr := record.ReadCode(l.Dir)
-	if err != nil || codeErr != nil || len(code.Revisions) == 0 {
+	if err != nil {
+		return
+	}
+	warnOfIgnoredKeys(term, l, cfg)
+	code, err := record.ReadCode(l.Dir)
+	if err != nil || len(code.Revisions) == 0 {
 		return
 	}
 	sources := record.ListPrograms(cfg).HashAgain(code.Newest().Sources)

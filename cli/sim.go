@@ -25,7 +25,7 @@ type simCmd struct {
 	dataFlag
 	Quiet  bool   `short:"q" help:"Print only the run's folder, and no progress."`
 	JSON   bool   `name:"json" help:"Print the run's summary as JSON."`
-	Resume string `placeholder:"DIR" help:"Resume the run in DIR; takes no CONFIG. A finished run needs a later stop condition, such as --set stop.versions=2000."`
+	Resume string `placeholder:"DIR" help:"Resume the run in DIR; takes no CONFIG. A finished run needs a later stop condition, such as --set stop.versions=2000. --set may also change local.lr."`
 	Attach []int  `hidden:"" help:"Descriptors of a socket and of shared memory: the program that started weir does the clients' work (trainer/PROTOCOL.md)."`
 
 	Code map[string]string `hidden:"" help:"Digests of what that program serves, by role: trainer, combine, select, and the values that they read."`
@@ -44,7 +44,7 @@ Examples:
   weir sim configs/quickstart.yaml --set aggregate.kind=fedavg --set seed=2
   weir sim configs/fashion-fedfix.yaml --data datasets --out runs/first
   weir sim --resume runs/first
-  weir sim --resume runs/first --set stop.versions=2000`
+  weir sim --resume runs/first --set stop.versions=2000 --set local.lr=0.01`
 }
 
 // Run simulates one config.
@@ -130,13 +130,13 @@ func (c *simCmd) loadNewConfig() (config.Config, error) {
 	return cfg, err
 }
 
-// reopenRun resumes a run with its stored config. Only the stop conditions may change, since any
+// reopenRun resumes a run with its stored config. Only the stop conditions and the rate may change, since any
 // other change would make it a different run.
 func (c *simCmd) reopenRun() (*runfolder.Run, error) {
 	if c.Config != "" || c.Out != "" {
 		return nil, console.Usagef("--resume continues a run with its own config: leave out CONFIG and --out")
 	}
-	if err := runfolder.CheckResumeOverrides(c.Set); err != nil {
+	if err := runfolder.Steering(c.Set).CheckKeys(); err != nil {
 		return nil, err
 	}
 	if err := c.checkResumedRoles(); err != nil {

@@ -39,7 +39,7 @@ type upCmd struct {
 	Keep         bool   `help:"Keep the folders of the nodes and workers after the run."`
 	Quiet        bool   `short:"q" help:"Print only the run's folder, and no progress."`
 	JSON         bool   `name:"json" help:"Print the run's summary as JSON."`
-	Resume       string `placeholder:"DIR" help:"Resume the run in DIR; takes no CONFIG. A finished run needs a later stop condition, such as --set stop.versions=2000."`
+	Resume       string `placeholder:"DIR" help:"Resume the run in DIR; takes no CONFIG. A finished run needs a later stop condition, such as --set stop.versions=2000. --set may also change local.lr."`
 	logFlags
 }
 
@@ -60,7 +60,7 @@ Examples:
   weir top runs/quickstart-1
   weir logs runs/quickstart-1 --follow
   weir up --resume runs/quickstart-1
-  weir up --resume runs/quickstart-1 --set stop.versions=2000`
+  weir up --resume runs/quickstart-1 --set stop.versions=2000 --set local.lr=0.01`
 }
 
 // clusterRun is a run on a local cluster, as weir up starts it.
@@ -70,8 +70,9 @@ type clusterRun struct {
 	dir             string
 	folderLock      *dirlock.Folder // this process's lock on dir
 	cluster         *local.Cluster
-	alreadyFinished bool // the run finished earlier, but its record may not be collected yet
-	hasFailed       bool // it finished with the error of a program
+	rateNotice      string // describes the learning rate with which the run resumes, if that was set
+	alreadyFinished bool   // the run finished earlier, but its record may not be collected yet
+	hasFailed       bool   // it finished with the error of a program
 }
 
 // Run starts a local cluster and waits for its run to finish.
@@ -101,6 +102,9 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	p.PrintChoices(r.cfg.DescribeRun().Choices)
 	if text := r.cfg.DescribeEmulation(); text != "" {
 		p.PrintLine("emulated: " + text)
+	}
+	if r.rateNotice != "" {
+		p.PrintNotice(r.rateNotice)
 	}
 	server, err := flower.OpenServer(r.cfg, flower.Run{IsResumed: c.Resume != "", Print: p.PrintLine, Notify: p.PrintNotice})
 	if err != nil {
@@ -195,11 +199,16 @@ func (c *upCmd) openRun() (*clusterRun, error) {
 		path = c.Config
 	} else if c.Config != "" || c.Out != "" {
 		return nil, console.Usagef("--resume continues a run with its own config: leave out CONFIG and --out")
-	} else if err := runfolder.CheckResumeOverrides(c.Set); err != nil {
+	} else if err := runfolder.Steering(c.Set).CheckKeys(); err != nil {
 		return nil, err
 	}
 	var err error
-	if r.cfg, err = flower.LoadConfig(path, c.Set); err != nil {
+	if c.Resume == "" {
+		r.cfg, err = flower.LoadConfig(path, c.Set)
+	} else {
+		r.cfg, r.rateNotice, err = runfolder.Steering(c.Set).LoadConfig(path, r.dir)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := r.cfg.CheckRunsWithoutSites(); err != nil {
@@ -316,7 +325,7 @@ func (r *clusterRun) reopen() (err error) {
 	return nil
 }
 
-// applyStopOverrides gives a resumed run the stop conditions of --set. It rejects a finished run
+// applyStopOverrides gives a resumed run the settings of --set. It rejects a finished run
 // that cannot continue.
 func (r *clusterRun) applyStopOverrides() error {
 	if r.alreadyFinished && !r.hasFailed {

@@ -74,6 +74,8 @@ type Local struct {
 	Schedule schedule.Config `yaml:"schedule" doc:"learning rate schedule of the clients, by the model version that a round starts from, or by the share of stop.steps that is spent"`
 
 	ShortenSlowRounds bool `yaml:"shorten_slow_rounds" before:"false" doc:"straggler mitigation: a slow client takes fewer than local.steps, so that it trains for at most 1.5 times the median client's time, and its update is scaled by the root of the ratio of the steps"`
+
+	LRChanges string `yaml:"lr_changes" example:"0.01 from 5" doc:"piecewise constant learning rate: rates that replace local.lr from the given versions on, separated by commas; a run that is resumed with a new local.lr records it here"`
 }
 
 // Stop holds the stopping conditions. The first one met ends the run; a zero value disables it.

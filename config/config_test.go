@@ -57,7 +57,7 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 		{"list for a value", "seed: [1]", nil, `x.yaml:1: seed: must be a single value, not a list or a section`},
 		{
 			"value for a section", "local: 3", nil,
-			`x.yaml:1: local: "3": must be a section with the keys optimizer, lr, momentum, weight_decay, clip, batch, epochs, steps, steps_by_speed, budget, prox, pipeline, start, overlap, schedule, shorten_slow_rounds`,
+			`x.yaml:1: local: "3": must be a section with the keys optimizer, lr, momentum, weight_decay, clip, batch, epochs, steps, steps_by_speed, budget, prox, pipeline, start, overlap, schedule, shorten_slow_rounds, lr_changes`,
 		},
 		{"value for a list", "clients: {durations: 3}", nil, `x.yaml:1: clients.durations: "3": must be a list such as [1, 2]`},
 		{"element of a list", "problem: {model: {hidden: [8, x]}}", nil, `x.yaml:1: problem.model.hidden[1]: "x": must be a whole number`},

@@ -101,6 +101,7 @@ func (c Config) problemRun(on problem.Machine) problem.Run {
 	if c.Local.Schedule.Changes() {
 		r.Schedule = c.Local.Schedule.Factor
 	}
+	c.Local.addRateChanges(&r)
 	r.StepBudget = uint64(c.Stop.Steps)
 	if budget, followsBudget := c.Local.Schedule.Rule.(schedule.Budget); followsBudget {
 		r.BudgetSchedule = budget.FactorAtShare
@@ -122,6 +123,7 @@ func (c Config) changedLocalKeys() (keys []string) {
 		}
 	}
 	add("lr", l.LR != defaults.LR)
+	add("lr_changes", l.LRChanges != "")
 	add("schedule", l.Schedule.Changes())
 	if c.Privacy.Enabled() { // privacy has defaults and a plan of its own for the amount of work
 		return keys

@@ -2,7 +2,6 @@ package config
 
 import (
 	"slices"
-	"strings"
 
 	"weir/internal/ending"
 )
@@ -17,9 +16,10 @@ func StopOf(resolved []byte) (Stop, error) {
 	return only.Stop, joinErrors(append(s.errs, r.errs...))
 }
 
-// DifferencesExceptStop is like Differences, but ignores stop keys, which a resumed run may change.
+// DifferencesExceptStop is like Differences, but ignores the stop keys and local.lr_changes, which
+// a resumed run may change.
 func DifferencesExceptStop(run, own []byte) []string {
-	return slices.DeleteFunc(Differences(run, own), func(line string) bool { return strings.HasPrefix(line, "stop.") })
+	return slices.DeleteFunc(Differences(run, own), IsSteerable)
 }
 
 // MaxUpdates returns the number of committed updates at which stop.rounds ends the run, or 0.

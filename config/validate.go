@@ -188,6 +188,7 @@ func (c *validator) checkLocal() {
 	c.checkPipeline()
 	c.checkOverlap()
 	c.checkShortRounds()
+	c.checkRateChanges()
 	c.checkStepScale()
 }
 

@@ -24,6 +24,9 @@ type LearningRate struct {
 
 // LearningRate returns Local.LR with the run's schedules.
 func (r *Run) LearningRate() LearningRate {
+	if r.ScheduledRate != nil {
+		return LearningRate{1, r.ScheduledRate, r.BudgetSchedule, r.StepBudget}
+	}
 	return LearningRate{r.Local.LR, r.Schedule, r.BudgetSchedule, r.StepBudget}
 }
 

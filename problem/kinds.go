@@ -29,7 +29,7 @@ var Kinds = kind.NewTable[Config]("problem")
 // StepKeys lists the config keys used by the problem kinds whose clients take gradient steps.
 var StepKeys = []string{
 	"local.optimizer", "local.lr", "local.batch", "local.epochs", "local.steps", "local.steps_by_speed", "local.budget",
-	"local.schedule", "local.shorten_slow_rounds", "stop.steps",
+	"local.schedule", "local.shorten_slow_rounds", "local.lr_changes", "stop.steps",
 }
 
 // ByBlock is a Config that may use block-coordinate updates: each client owns a block of the
@@ -63,6 +63,8 @@ type Run struct {
 	Best       string // name of the metric that selects the best checkpoint, or empty
 	Schedule   Schedule
 	Rules      Rules
+	// ScheduledRate is Local.LR times Schedule without its rounding error. It is nil without local.lr_changes.
+	ScheduledRate func(version uint64) float64
 	// StepBudget is stop.steps, or 0.
 	StepBudget uint64
 	// BudgetSchedule returns the multiplier of Local.LR for a share of StepBudget. It is nil unless

@@ -255,7 +255,7 @@ func TestPrivateRunResumesOnlyWithinItsPlan(t *testing.T) {
 		}
 		r.add(c.end...)
 		later := privateConfig(t, "stop.time=1h")
-		r.requestedStopConditions = &later.Stop
+		r.requestedSettings = &steerableSettings{stop: later.Stop}
 		if r.Ledger.Stopped() == "" || r.ResumeIsDue(0) != c.resumes {
 			t.Errorf("%s: stopped by %q; a resume is due: %v", name, r.Ledger.Stopped(), r.ResumeIsDue(0))
 		}

@@ -17,12 +17,12 @@ import (
 
 // Stop conditions affect how the log is applied, so they can only change through a log entry. A
 // node that is started with new stop conditions uses those in the log until the leader has
-// committed the new ones.
+// committed the new ones. The same holds for local.lr_changes, on which all workers must agree.
 
 // Resume is a log entry that replaces a run's stop conditions, and resumes the run if it has
 // finished.
 type Resume struct {
-	Config []byte // the resolved config, which differs from the run's only in the stop section
+	Config []byte // the resolved config, which differs from the run's only in the stop section and local.lr_changes
 }
 
 // Append implements Entry.
@@ -41,7 +41,7 @@ func (r *OpenRows) lacksFinalMetrics() bool {
 }
 
 // AllowResume lets a new State apply a log whose stop conditions differ from those in its config.
-func (s *State[T]) AllowResume() { s.requestedStopConditions = new(s.config.Stop) }
+func (s *State[T]) AllowResume() { s.requestedSettings = new(selectSteerable(&s.config)) }
 
 // Interruption describes the error of a program that has stopped the run.
 type Interruption struct {
@@ -55,12 +55,12 @@ type Interruption struct {
 // startTerm. A run that has diverged is never resumed, nor one that has spent its privacy budget.
 func (s *State[T]) ResumeIsDue(startTerm uint64) bool {
 	switch stopped := s.Ledger.Stopped(); {
-	case s.requestedStopConditions == nil || stopped == ending.Diverged || s.hasEndedForPrivacy():
+	case s.requestedSettings == nil || stopped == ending.Diverged || s.hasEndedForPrivacy():
 		return false
 	case Failed(stopped) != "":
 		return s.Interruption.Term <= startTerm && semantics.Has(s.Ledger.Rules(), semantics.ResumedFailures)
 	}
-	return *s.requestedStopConditions != s.config.Stop
+	return *s.requestedSettings != selectSteerable(&s.config)
 }
 
 // failAfterStop applies a failure to a run that has already stopped, and returns nil for any other command.
@@ -81,14 +81,15 @@ func EvaluationFailure(version uint64, why string) string {
 	return Failure(fmt.Sprintf("%s%d: %s", evaluationFailurePrefix, version, why))
 }
 
-// adoptStopConditions takes the stop conditions from the config in the log, if AllowResume was
+// adoptSteerableSettings takes the steerable settings from the config in the log, if AllowResume was
 // called.
-func (s *State[T]) adoptStopConditions(resolved []byte) (err error) {
-	if s.requestedStopConditions != nil {
+func (s *State[T]) adoptSteerableSettings(resolved []byte) (err error) {
+	if s.requestedSettings != nil {
 		if err := s.config.CheckResumedStop(resolved); err != nil {
 			return fmt.Errorf("%w: %w", ErrOtherRun, err)
 		}
 		s.config.Stop, err = config.StopOf(resolved)
+		s.config.Local.LRChanges = config.ReadRateChanges(resolved)
 		s.ledgerConfig.Stop = s.config.Ledger().Stop
 	}
 	return err
@@ -114,10 +115,12 @@ func (s *State[T]) applyResume(e *Effect, resolved []byte) error {
 	}
 	g := *s.Genesis // copy: a snapshot in progress may reference the old value
 	g.Config = bytes.Clone(resolved)
-	hasNewStop := len(config.Differences(s.Genesis.Config, resolved)) > 0
+	earlierConditions := s.config.Stop
 	if err := s.adoptGenesis(g); err != nil {
 		return err
 	}
+	hasNewStop := s.config.Stop != earlierConditions
+	WarnOfLateRates(s.Run, s.Genesis.Config)
 	s.Genesis = &g
 	if s.Finished {
 		if err := s.Journal.reopen(); err != nil {

@@ -36,7 +36,7 @@ type State[T vec.Float] struct {
 	tickEffect               Effect            // effect of a tick that preceded the newest entry
 	versionRow               record.VersionRow // row of the newest version
 
-	requestedStopConditions *config.Stop // this process's stop conditions; nil unless AllowResume was called
+	requestedSettings *steerableSettings // those of this process's config; nil unless AllowResume was called
 }
 
 // Effect describes the result of applying an entry. Decision and Version are valid until the next
@@ -229,7 +229,7 @@ func (s *State[T]) adoptGenesis(g Genesis) error {
 			ErrOtherRun, g.Rules, ledger.NewestRules)
 	}
 	s.ledgerConfig.Rules, s.ledgerConfig.StatesFedBuff = g.Rules, config.StatesFedBuff(g.Config)
-	if err := s.adoptStopConditions(g.Config); err != nil {
+	if err := s.adoptSteerableSettings(g.Config); err != nil {
 		return err
 	}
 	if differs := config.Differences(g.Config, s.config.Shared()); len(differs) > 0 {

@@ -368,6 +368,7 @@ func (r *run[T]) restore(fromScratch bool) error {
 	r.timeline.now, r.priorWallTime, r.timeline.events, r.counters = c.Now, c.Wall, c.Events, c.Tally
 	r.replica.Journal, r.roster.Failures, r.replica.Combining, r.replica.Selecting = c.Journal, c.Failures, c.Combine, c.Select
 	r.replica.Aim() // the resumed config may have a different target
+	replica.WarnOfLateRates(r.replica, c.Config)
 	r.modelDirection = c.Newest
 	if c.Validated {
 		r.clients.clientStatesAtEvaluation = record.States{}

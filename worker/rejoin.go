@@ -74,7 +74,7 @@ func (f *folderInfo) findObstacle(cfg *Config) error {
 		return nil
 	}
 	isStop := func(difference string) bool { return strings.HasPrefix(difference, "stop.") }
-	if _, err := cfg.Run.Inherit([]byte(f.Config), *f.Rules); err != nil && !isStop(err.Error()) {
+	if _, err := cfg.Run.Inherit([]byte(f.Config), *f.Rules); err != nil && !config.IsSteerable(err.Error()) {
 		return fmt.Errorf("%w: %s belongs to a run with another config: %w: correct the config, or give a new run its own name or --dir",
 			ErrState, cfg.Dir, err)
 	}

@@ -45,7 +45,7 @@ func NameStepSizes(c config.Config) string {
 	if _, isTrainer := c.Problem.Config.(program.Config); isTrainer {
 		names = append(names, "the trainer's learning rate")
 	} else if c.Uses("local.lr") {
-		names = append(names, fmt.Sprintf("the learning rate (local.lr is %g)", c.Local.LR))
+		names = append(names, fmt.Sprintf("the learning rate (local.lr is %g%s)", c.Local.LR, After(", and ", c.Local.LRChanges)))
 	}
 	if c.Outer.Optimiser != outer.Default && c.Uses("outer.lr") {
 		names = append(names, "outer.lr")

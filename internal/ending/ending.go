@@ -74,6 +74,9 @@ func (r Reason) IsComplete() bool { return r.has(complete) }
 // IsStopCondition reports whether the reason is the name of a key in the config's section stop.
 func (r Reason) IsStopCondition() bool { return r.has(condition) }
 
+// EndsAtCommit reports whether the run has stopped with its last version, before any round was assigned from it.
+func (r Reason) EndsAtCommit() bool { return r == Versions || r == Rounds || r == Steps }
+
 // HasFailed reports whether the run has ended with an error or has diverged.
 func (r Reason) HasFailed() bool { return r.has(failed) }
 

@@ -182,6 +182,8 @@ const (
 	StepBudget Behaviour = Release070
 	// FewSiteMethods provides local.shorten_slow_rounds and aggregate.scale.
 	FewSiteMethods Behaviour = Release070
+	// RateChanges provides local.lr_changes, which a resume entry may change.
+	RateChanges Behaviour = Release070
 	// CrashLoopsEnd ends a run whose script starts over after every failure, and keeps failing at one place.
 	CrashLoopsEnd Behaviour = Release070
 	// ExtendedScripts readmits the finished scripts when a cluster's run that they have ended resumes.

@@ -213,6 +213,18 @@ def test_rounds_get_the_rate_of_the_schedule(config, tmp_path):
     assert np.array_equal(rows["round_lr"], 8 / 2.0 ** rows["base"])
 
 
+def test_a_resumed_run_takes_a_new_rate(config, tmp_path):
+    class Telling(Share):
+        def work(self, client, x, round):
+            return x, weir.Report(None, 1, lr=round.local["lr"])
+
+    weir.simulate(Telling, config, set={"local.lr": 8, "stop.versions": 2}, out=tmp_path / "run")
+    later = {"local.lr": 0.5, "stop.versions": 4}
+    rows = weir.simulate(Telling, resume=tmp_path / "run", set=later).updates()
+    assert np.array_equal(rows["round_lr"], np.where(rows["base"] < 2, 8, 0.5))
+    assert rows["base"].max() == 3
+
+
 def test_a_metric_may_be_better_in_neither_direction(config, tmp_path):
     class Sized(Share):
         metrics = {"loss": "down", "size": "neither"}

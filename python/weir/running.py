@@ -90,7 +90,7 @@ def simulate(
         staleness: A discount that replaces `staleness.kind`. `staleness(s)` returns the factor,
             from 0 to 1, of an update that is s versions old. It is tabulated for s below 1,000.
         resume: The folder of a run to continue, in place of `config` and `out`. Pass its trainer,
-            `combine` and `select` again. `set` may change the keys of the section `stop`.
+            `combine` and `select` again. `set` may change `local.lr` and the section `stop`.
 
     Returns:
         The run's results.

@@ -28,7 +28,7 @@ const (
 	OperatorKeys     = "operator" // in KeysFolder
 	leftOutFile      = "left-out.txt"
 	ProjectFile      = "project.tar.gz"
-	sourceConfigFile = "source.yaml"
+	SourceConfigFile = "source.yaml"
 	resultsFile      = "results.json"
 )
 
@@ -95,8 +95,9 @@ type Launch struct {
 	// LostMachines were given up. They are asked for their files, but need not answer.
 	LostMachines []string `json:",omitempty"`
 
-	Trainer    string `json:",omitempty"` // the program that problem.command starts
-	StartModel string `json:",omitempty"` // the file on this machine from which problem.start was copied
+	Trainer    string     `json:",omitempty"` // the program that problem.command starts
+	StartModel string     `json:",omitempty"` // the file on this machine from which problem.start was copied
+	ConfigFile ConfigFile `json:",omitzero"`
 	// IsUpdated says that the run's code was replaced, so its nodes continue after an error.
 	IsUpdated bool `json:",omitzero"`
 	// UpdateDigest is then the digest of the project's archive, unless the back end has none.
@@ -131,7 +132,7 @@ func ConvertName(run string) (string, error) {
 func Create(dir string, s Spec, p Plan, project Project, write func(*Launch, Project) error) (*Launch, error) {
 	s.Project, s.Source = project.digest, project.source
 	l := &Launch{Dir: dir, Format: SpecFormat, Spec: s, Plan: p, MaxWorkers: len(p.Workers)}
-	l.Trainer, l.StartModel = project.trainer, project.startModel
+	l.Trainer, l.StartModel, l.ConfigFile = project.trainer, project.startModel, project.configFile
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 { // a folder that cannot be read cannot be written either
 		old, err := Open(dir)
 		if errors.Is(err, ErrLaterFormat) {
@@ -175,7 +176,7 @@ func Create(dir string, s Spec, p Plan, project Project, write func(*Launch, Pro
 
 // removeOwnFiles removes what a launch that was never started has written, except its SpecFile.
 func (l *Launch) removeOwnFiles() (err error) {
-	for _, name := range []string{ClusterFile, KeysFolder, ProjectFile, sourceConfigFile, record.CodeFile} {
+	for _, name := range []string{ClusterFile, KeysFolder, ProjectFile, SourceConfigFile, record.CodeFile} {
 		err = errors.Join(err, os.RemoveAll(l.JoinPath(name)))
 	}
 	return err
@@ -189,7 +190,7 @@ func (l *Launch) writeFiles(project Project, write func(*Launch, Project) error)
 		return err
 	}
 	if project.sourceConfig != nil {
-		if err := os.WriteFile(l.JoinPath(sourceConfigFile), project.sourceConfig, 0o666); err != nil {
+		if err := os.WriteFile(l.JoinPath(SourceConfigFile), project.sourceConfig, 0o666); err != nil {
 			return err
 		}
 	}

@@ -33,6 +33,7 @@ type Project struct {
 	leftOut             []string // the files and folders that are not copied
 	trainer, startModel string
 	sourceConfig        []byte // of a run, with this machine's paths
+	configFile          ConfigFile
 	// Warning says what the processes may lack.
 	Warning string
 
@@ -76,7 +77,7 @@ func PackRun(file string, cfg config.Config, s Spec, isExcluded ExcludeFunc) (Pr
 	b.Order.Nonce = "" // equal projects have equal archives
 	project := Project{
 		write: b.Write, source: root, leftOut: b.LeftOut, trainer: FindTrainer(cfg), startModel: selection.Model, Warning: warning,
-		sourceConfig: cfg.Written(),
+		sourceConfig: cfg.Written(), configFile: readConfigFile(file),
 	}
 	project.isOfOldLaunch = func(old *Launch) bool {
 		if old.Format > 1 {

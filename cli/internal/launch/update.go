@@ -16,7 +16,7 @@ func (l *Launch) LoadSourceConfig(sets ...string) (config.Config, error) {
 	if l.Nodes == 0 || l.Format == 1 {
 		return config.Config{}, console.Usagef("%s is a sweep, a site or a launch of weir 0.5.0, and keeps its code: make a new launch", l.Name)
 	}
-	return config.LoadRun(l.JoinPath(sourceConfigFile), sets)
+	return config.LoadRun(l.JoinPath(SourceConfigFile), sets)
 }
 
 // RecordUpdate saves a launch whose folder has received a new project.
@@ -26,7 +26,7 @@ func RecordUpdate(l *Launch, p Project) (err error) {
 			return err
 		}
 	}
-	return cmp.Or(atomicfile.WriteBytes(l.JoinPath(sourceConfigFile), p.sourceConfig), l.Save(), l.ReopenResults())
+	return cmp.Or(atomicfile.WriteBytes(l.JoinPath(SourceConfigFile), p.sourceConfig), l.Save(), l.ReopenResults())
 }
 
 // AddResumeFlag completes the arguments of a node or worker. The flag stays for good, since a restart

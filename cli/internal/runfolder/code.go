@@ -73,12 +73,9 @@ func RecordClusterCode(ctx context.Context, dir string, cfg config.Config, isRes
 	if !isResumed || r.Digest == "" {
 		return recordFirstCode(dir, r)
 	}
-	if l, err := record.Open(dir); err == nil { // a run that was stopped very early has no rows
-		r.AfterVersion = l.Summary.Versions
-		// A version's row may still wait for its evaluation, but those of its updates do not.
-		if err := record.EachUpdate(l, func(u record.UpdateRow) { r.AfterVersion = max(r.AfterVersion, u.Version) }); err != nil {
-			return err
-		}
+	var err error
+	if r.AfterVersion, err = findNewestVersion(dir); err != nil {
+		return err
 	}
 	return recordResumedCode(dir, r, notify)
 }

@@ -120,20 +120,14 @@ func checkResumable(dir string, stop config.Stop, sets []string) error {
 	case by == ledger.StoppedAfterEvaluation:
 		next = "to train, start a new run without evaluate.only"
 	case by == ledger.StoppedByScripts:
-		if next = adviseAfterScripts(dir, stop, s.Versions); next == "" {
+		if next = AdviseAfterScripts(dir, stop, s.Versions); next == "" {
 			return nil
 		}
 	case by == ending.Diverged || by == ledger.StoppedByBudget || record.OnCluster(dir) && !ending.Reason(by).CanResume():
 		next = "start a new run from " + filepath.Join(dir, record.ConfigFile)
-	case stop.Versions > 0 && uint64(stop.Versions) <= s.Versions:
-		next = fmt.Sprintf("go on to a later one, such as --set stop.versions=%d", 2*s.Versions)
-	case stop.Rounds > 0 && uint64(stop.Rounds)*uint64(s.Clients) <= s.Updates.Committed:
-		next = fmt.Sprintf("go on for longer, such as --set stop.rounds=%d", 2*int(s.Updates.Committed)/max(1, s.Clients))
-	case stop.Steps > 0 && uint64(stop.Steps) <= s.Steps:
-		next = fmt.Sprintf("go on for longer, such as --set stop.steps=%d", 2*s.Steps)
-	case stop.Time > 0 && stop.Time.Seconds() <= s.VirtualSeconds:
-		next = fmt.Sprintf("go on to a later time, such as --set stop.time=%v", 2*stop.Time)
-	case !changed:
+	case AdviseLaterStop(stop, s) != "":
+		next = AdviseLaterStop(stop, s)
+	case by != "" && !changed:
 		next = fmt.Sprintf("to resume it, change stop.%s with --set", by)
 	default:
 		return nil
@@ -141,9 +135,9 @@ func checkResumable(dir string, stop config.Stop, sets []string) error {
 	return console.Usagef("--resume %s: %s; %s", dir, state, next)
 }
 
-// adviseAfterScripts returns how to train a run for longer that its scripts have ended, or "" if it
+// AdviseAfterScripts returns how to train a run for longer that its scripts have ended, or "" if it
 // resumes with these stop conditions. Only a changed condition tells an extension from a repeated command.
-func adviseAfterScripts(dir string, stop config.Stop, versions uint64) string {
+func AdviseAfterScripts(dir string, stop config.Stop, versions uint64) string {
 	path := filepath.Join(dir, record.ConfigFile)
 	stored, _ := config.ReadFile(path) // the caller has loaded it
 	before, err := config.StopOf(stored)
@@ -155,14 +149,4 @@ func adviseAfterScripts(dir string, stop config.Stop, versions uint64) string {
 			10*max(100, versions, uint64(before.Versions)))
 	}
 	return ""
-}
-
-// CheckResumeOverrides rejects overrides other than stop conditions.
-func CheckResumeOverrides(sets []string) error {
-	for _, set := range sets {
-		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(key, "stop.") {
-			return console.Usagef("--set %s: would make it another run: --resume takes stop.versions, stop.time, stop.target and stop.patience, or stop.rounds and stop.steps", set)
-		}
-	}
-	return nil
 }

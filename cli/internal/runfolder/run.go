@@ -27,6 +27,7 @@ type Run struct {
 	folderLock    *dirlock.Folder // this process's lock on dir
 	Record        *record.Run
 	resumed       bool
+	rateNotice    string         // describes the learning rate with which the run resumes, if that was set
 	InSweep       bool           // the run is part of a sweep
 	FlowerServer  *flower.Server // the live ServerApp of a Flower app, or nil
 	CallerCode    CallerCode
@@ -140,10 +141,10 @@ func Begin(cfg config.Config, folder *dirlock.Folder) (*Run, error) {
 	return &Run{Config: cfg, Dir: folder.Dir, folderLock: folder, Record: rec}, nil
 }
 
-// Resume reopens the record of a simulation. The overrides change its stop conditions.
-func Resume(dir string, sets []string) (*Run, error) {
+// Resume reopens the record of a simulation.
+func Resume(dir string, sets Steering) (*Run, error) {
 	path := filepath.Join(dir, "config.yaml")
-	cfg, err := config.LoadRun(path, sets)
+	cfg, notice, err := sets.LoadConfig(path, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -161,5 +162,5 @@ func Resume(dir string, sets []string) (*Run, error) {
 	if len(sets) > 0 {
 		rec.Config = cfg.WrittenForSimulation()
 	}
-	return &Run{Config: cfg, Dir: dir, folderLock: folder, Record: rec, resumed: true}, nil
+	return &Run{Config: cfg, Dir: dir, folderLock: folder, Record: rec, resumed: true, rateNotice: notice}, nil
 }

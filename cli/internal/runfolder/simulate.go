@@ -111,6 +111,9 @@ func (j *Run) newResumeHook(code record.Revision, notify func(string)) func(vers
 				return err
 			}
 		}
+		if j.rateNotice != "" {
+			notify(j.rateNotice)
+		}
 		code.AfterVersion = version
 		return recordResumedCode(j.Dir, code, notify)
 	}
@@ -207,5 +210,5 @@ func RefuseFetchedRun(dir string) error {
 		return nil
 	}
 	return console.Usagef("--resume %s: the run's state is on its cluster: continue it there, "+
-		"or begin a new run from its model with problem.start", dir)
+		"for a launch with weir launch update LAUNCH --set KEY=VALUE, or begin a new run from its model with problem.start", dir)
 }

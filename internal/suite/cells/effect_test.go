@@ -107,6 +107,8 @@ func generateEffectCells(problemSet string) (all []effectCell) {
 			switch d.Name { // the lists
 			case "clients.arrivals":
 				values = []string{"[3]"}
+			case "local.lr_changes":
+				values = []string{"0.01 from 1"}
 			case "staleness.factors":
 				values = []string{d.Example, "[1, 0.5]"}
 			}

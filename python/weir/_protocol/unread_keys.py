@@ -18,6 +18,7 @@ _SETTINGS = ("lr", "batch", "epochs", "steps")
 # rate, and the work that depends on a client's speed.
 _VALUES_BY_KEY = {
     "local.lr": {"lr"},
+    "local.lr_changes": {"round.lr"},
     "local.batch": {"batch"},
     "local.epochs": {"epochs", "round.epochs"},
     "local.steps": {"steps", "round.steps"},
@@ -100,6 +101,13 @@ class UnreadKeys:
             object.__setattr__(holder, "__class__", own_type)
         unread = [key for key in self._keys if not _VALUES_BY_KEY[key] & self._read]
         self._keys, self._watched = [], []
+        if "local.lr_changes" in unread:
+            unread.remove("local.lr_changes")
+            warn(
+                "local.lr_changes: the new learning rate is unused: the program did not read "
+                'local["lr"] of its first round, and weir does not scale its optimiser: '
+                "read the rate in every round (docs/resume.md)"
+            )
         if unread:
             warn(
                 f"{', '.join(unread)}: set in the config, but not read by the trainer up to the "
