@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"weir/cli/console"
 	"weir/cli/internal/builtin"
@@ -163,6 +164,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 // newObserver returns the callbacks that show the cluster's notices and progress.
 func (r *clusterRun) newObserver(p *display.Progress) local.Observer {
 	announced, data, hasShownGuesses, shownWait := r.Quiet, "", false, ""
+	var attendance display.Attendance
 	return local.Observer{Notice: p.PrintNotice, Status: func(liveURL string, s web.Status) {
 		if !announced {
 			announced = true
@@ -175,6 +177,9 @@ func (r *clusterRun) newObserver(p *display.Progress) local.Observer {
 		if !hasShownGuesses && s.Choices != nil {
 			hasShownGuesses = true
 			p.PrintChoices(s.Choices)
+		}
+		for _, notice := range attendance.TakeNotices(&s, time.Now()) {
+			p.PrintNotice(notice)
 		}
 		if s.Wait != nil && s.Stall != "" {
 			s.Stall = s.Wait.Reason // without the remedy: weir up restarts its workers itself

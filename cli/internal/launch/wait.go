@@ -54,6 +54,7 @@ func chooseWaitInterval(began time.Time) time.Duration {
 func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, formatProgress func(web.Status) string) error {
 	notes := NotePrinter{Out: term.Err}
 	var lastAnswer, lastLine time.Time
+	var attendance display.Attendance
 	hasShownErrors := false
 	for began := time.Now(); ; {
 		s, err := l.observeSettled(ctx, term, b)
@@ -68,6 +69,7 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 			lastAnswer = time.Now()
 		}
 		if s.Status != nil {
+			s.Notes = append(s.Notes, attendance.TakeNotices(s.Status, time.Now())...)
 			for _, alarm := range s.Status.Alarms {
 				if s.Notes = append(s.Notes, alarm.Text); alarm.Kind == web.FailingClient && !hasShownErrors && s.Stage == Running {
 					hasShownErrors = true

@@ -1,0 +1,61 @@
+package display
+
+import (
+	"fmt"
+	"time"
+
+	"weir/coordinator/web"
+	"weir/protocol"
+	"weir/replica"
+)
+
+// Attendance follows a cluster's status, and says when a worker is lost and when it is back. The zero value is ready.
+type Attendance struct {
+	workers map[string]workerAttendance
+}
+
+type workerAttendance struct {
+	process, leader string // when the worker was last seen
+	goneSince       time.Time
+	isAnnounced     bool
+}
+
+// TakeNotices returns a sentence for each worker that has gone or returned since the last status.
+func (a *Attendance) TakeNotices(s *web.Status, now time.Time) (notices []string) {
+	if s.Stopped != "" {
+		return nil
+	}
+	if a.workers == nil {
+		a.workers = map[string]workerAttendance{}
+	}
+	for _, w := range s.Workers {
+		known := a.workers[w.ID]
+		if notice := known.recordStatus(w, s, now); notice != "" {
+			notices = append(notices, ReplaceUnprintable(notice))
+		}
+		a.workers[w.ID] = known
+	}
+	return notices
+}
+
+func (k *workerAttendance) recordStatus(w web.WorkerStatus, s *web.Status, now time.Time) (notice string) {
+	if !w.Gone {
+		if k.isAnnounced || k.process != "" && k.process != w.Process {
+			notice = fmt.Sprintf("%s is back at version %d (%s)", w.ID, s.Version, w.Process)
+		}
+		*k = workerAttendance{process: w.Process, leader: s.Leader}
+		return notice
+	}
+	isRestarting := s.Wait != nil && s.Wait.Code == replica.WaitForRestart // the run states that wait itself
+	if k.goneSince.IsZero() || isRestarting {
+		k.goneSince = now
+	}
+	// A new leader lists every worker as gone until its first heartbeat.
+	hasExpired := k.leader == s.Leader && !isRestarting || now.Sub(k.goneSince) >= protocol.Lease
+	if k.isAnnounced || !hasExpired {
+		return ""
+	}
+	k.isAnnounced = true
+	return fmt.Sprintf("%s is lost at version %d (%s): it sends no heartbeat, so it has ended, is frozen or is cut off; "+
+		"the run lacks its clients until it is back", w.ID, s.Version, w.Process)
+}

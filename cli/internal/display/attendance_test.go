@@ -1,0 +1,34 @@
+package display
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"weir/coordinator/web"
+)
+
+func TestALostWorkerIsAnnouncedOnceAndSoIsItsReturn(t *testing.T) {
+	var a Attendance
+	for _, step := range []struct {
+		second          int64
+		leader, process string
+		isGone          bool
+		want            string
+	}{
+		{0, "a", "1", false, ""},
+		{1, "a", "1", true, "w is lost"},
+		{30, "a", "1", true, ""},
+		{31, "a", "1", false, "w is back"},
+		{32, "b", "1", true, ""}, // a failover
+		{33, "b", "1", false, ""},
+		{34, "b", "2", false, "w is back"}, // a restart within the lease
+		{35, "c", "2", true, ""},           // its machine had the leader too
+		{45, "c", "2", true, "w is lost"},
+	} {
+		s := web.Status{Leader: step.leader, Workers: []web.WorkerStatus{{ID: "w", Process: step.process, Gone: step.isGone}}}
+		if got, _, _ := strings.Cut(strings.Join(a.TakeNotices(&s, time.Unix(step.second, 0)), ""), " at "); got != step.want {
+			t.Errorf("second %d: got %q, want %q", step.second, got, step.want)
+		}
+	}
+}
