@@ -28,7 +28,9 @@ func (a launchArg) withBackend(term console.Terminal, use func(*launch.Launch, l
 	if err != nil {
 		return err
 	}
-	return use(l, newBackend(l, term))
+	b, disconnect := openBackend(l, term)
+	defer disconnect()
+	return use(l, b)
 }
 
 // changeLaunch is withBackend for a command that no other may run beside.
@@ -219,7 +221,7 @@ type launchStatusCmd struct{ launchArg }
 // Run shows what weir status shows.
 func (c *launchStatusCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
-		status, err := launchWatcher{l, b}.NewestStatus(ctx)
+		status, err := launchWatcher{launch: l, backend: b}.NewestStatus(ctx)
 		if err != nil {
 			return err
 		}

@@ -27,8 +27,10 @@ type stepClusterCmd struct {
 
 // Run runs one command of the script.
 func (c *stepClusterCmd) Run(ctx context.Context, term console.Terminal) error {
+	connections := ssh.NewConnections(launch.RunProgram)
+	defer connections.Close()
 	s := &ssh.Script{
-		Hosts:     ssh.Hosts{Term: term, Run: launch.RunProgram, Dir: c.Dir, ClusterFile: c.Cluster, Keys: c.Keys, IsDryRun: c.DryRun},
+		Hosts:     ssh.Hosts{Term: term, Run: connections.Run, Dir: c.Dir, ClusterFile: c.Cluster, Keys: c.Keys, IsDryRun: c.DryRun},
 		HostsFile: c.Hosts, Binary: c.Binary,
 	}
 	for _, line := range c.Process {

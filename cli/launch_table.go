@@ -20,6 +20,8 @@ func findLauncher(kind launch.Kind) launch.Launcher {
 	}
 }
 
-func newBackend(l *launch.Launch, term console.Terminal) launch.Backend {
-	return findLauncher(l.Kind).NewBackend(l, term, launch.RunProgram)
+// openBackend also returns the function that ends the backend's connections.
+func openBackend(l *launch.Launch, term console.Terminal) (b launch.Backend, disconnect func()) {
+	connections := ssh.NewConnections(launch.RunProgram)
+	return findLauncher(l.Kind).NewBackend(l, term, connections.Run), connections.Close
 }

@@ -17,8 +17,9 @@ import (
 
 // launchWatcher gives weir top, weir logs and weir launch status their view of a launch.
 type launchWatcher struct {
-	launch  *launch.Launch
-	backend launch.Backend
+	launch     *launch.Launch
+	backend    launch.Backend
+	disconnect func()
 }
 
 func isLaunchFolder(dir string) bool { return dir != "" && runfolder.PathExists(dir, launch.SpecFile) }
@@ -28,7 +29,8 @@ func newLaunchWatcher(dir string, term console.Terminal) (launchWatcher, error) 
 	if err != nil {
 		return launchWatcher{}, err
 	}
-	return launchWatcher{l, newBackend(l, term)}, nil
+	b, disconnect := openBackend(l, term)
+	return launchWatcher{l, b, disconnect}, nil
 }
 
 // formatLaunchProgress returns a run's headline, which always has the run's stated wait.
@@ -66,7 +68,7 @@ func (w launchWatcher) NewestStatus(ctx context.Context) (web.Status, error) {
 }
 
 // Close implements statusSource.
-func (launchWatcher) Close() {}
+func (w launchWatcher) Close() { w.disconnect() }
 
 // launchLogInterval is the time between two copies of a launch's logs, each of which asks every machine.
 const launchLogInterval = 3 * time.Second

@@ -60,6 +60,7 @@ func (c *logsCmd) Run(ctx context.Context, term console.Terminal) error {
 		if err != nil {
 			return err
 		}
+		defer w.Close()
 		if c.Dir, err = os.MkdirTemp("", "weir-logs-"); err != nil {
 			return err
 		}

@@ -73,6 +73,9 @@ func (c *topCmd) openSource(ctx context.Context, term console.Terminal) (statusS
 		return nil, web.Status{}, err
 	}
 	status, err := w.NewestStatus(ctx)
+	if err != nil {
+		w.Close()
+	}
 	return w, status, err
 }
 
