@@ -36,7 +36,7 @@ func (k *backend) Start(ctx context.Context) error {
 	k.warnWithoutExec(ctx)
 	err = k.ReopenResults()
 	for _, job := range o.selectItems("Job") {
-		if err == nil && job.findJobFailure() != nil {
+		if err == nil && (job.findJobFailure() != nil || findStuckPod(o.selectPodsOf(job.Metadata.Name)) != "") {
 			err = k.runKubectl(ctx, nil, nil, "delete", "job", job.Metadata.Name, "--cascade=foreground", podEndTimeoutFlag)
 		}
 	}
@@ -132,7 +132,7 @@ func (k *backend) checkChangeable(ctx context.Context, command string) (observat
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(o.selectItems("Job"), func(j item) bool { return j.findCondition("Complete", "True") != nil }) {
+	if slices.ContainsFunc(o.selectItems("Job"), func(j item) bool { return isJobComplete(j, o) }) {
 		return nil, k.RefuseFinished()
 	}
 	answers := map[string]bool{}

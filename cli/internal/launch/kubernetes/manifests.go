@@ -255,15 +255,16 @@ func (m *manifests) addStatefulSet(name string, p *pod, replicas int, disk int64
 // buildJobSpec returns a Job that is complete only if its process says so, and has one pod at a time.
 func buildJobSpec(p *pod) object {
 	p.spec["restartPolicy"] = "Never"
-	onStatus := func(action string, statuses ...int) object {
-		return object{"action": action, "onExitCodes": object{"operator": "In", "values": statuses}}
+	template := p.buildTemplate()
+	rules := []object{{"action": "Ignore", "onPodConditions": []object{{"type": "DisruptionTarget", "status": "True"}}}}
+	for _, name := range p.containerNames { // a rule without a name would match the status with which a sidecar is stopped
+		onStatus := func(action string, statuses ...int) object {
+			return object{"action": action, "onExitCodes": object{"containerName": name, "operator": "In", "values": statuses}}
+		}
+		rules = append(rules, onStatus("Ignore", supervise.ExitTerminated), onStatus("FailJob", supervise.ExitPermanent, statusNotStarted))
 	}
 	return object{
-		"backoffLimit": maxWorkerFailures, "podReplacementPolicy": "Failed", "template": p.buildTemplate(),
-		"podFailurePolicy": object{"rules": []object{
-			{"action": "Ignore", "onPodConditions": []object{{"type": "DisruptionTarget", "status": "True"}}},
-			onStatus("Ignore", supervise.ExitTerminated), onStatus("FailJob", supervise.ExitPermanent, statusNotStarted),
-		}},
+		"backoffLimit": maxWorkerFailures, "podReplacementPolicy": "Failed", "template": template, "podFailurePolicy": object{"rules": rules},
 	}
 }
 

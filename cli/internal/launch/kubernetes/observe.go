@@ -25,8 +25,9 @@ type item struct {
 	} `json:"metadata"`
 	Message string `json:"message"` // of an event
 	Spec    struct {
-		Machine  string `json:"nodeName"`
-		Replicas int    `json:"replicas"`
+		Machine     string `json:"nodeName"`
+		Replicas    int    `json:"replicas"`
+		Completions int    `json:"completions"`
 	} `json:"spec"`
 	Status struct {
 		Phase      string            `json:"phase"`
@@ -191,6 +192,9 @@ func (o observation) findFailure(nodes int, now time.Time) string {
 		}
 		return job.Metadata.Name + " has failed: " + failed.Message
 	}
+	if why := findStuckPod(o.selectItems("Pod", "worker", "shard")); why != "" {
+		return why
+	}
 	broken := 0
 	for _, p := range o.selectItems("Pod", "node", "worker", "shard") {
 		if why := p.findImageFailure(now); why != "" {
@@ -198,9 +202,6 @@ func (o observation) findFailure(nodes int, now time.Time) string {
 		}
 		exit := p.findFailedExit()
 		isPermanent := exit != nil && (exit.ExitCode == supervise.ExitPermanent || exit.ExitCode == statusNotStarted)
-		if p.Metadata.Labels[roleLabel] != "node" && p.Status.Phase == "Running" && isPermanent { // a sidecar keeps its Job from failing
-			return describeExit(p.Metadata.Name, exit)
-		}
 		if p.Metadata.Labels[roleLabel] == "node" && isPermanent && p.findCondition("Ready", "True") == nil {
 			if broken++; nodes-broken <= nodes/2 {
 				return describeExit(p.Metadata.Name, exit)
@@ -213,7 +214,7 @@ func (o observation) findFailure(nodes int, now time.Time) string {
 // isComplete reports whether there are that many Jobs, and all are complete.
 func (o observation) isComplete(jobs int) bool {
 	all := o.selectItems("Job")
-	return len(all) >= jobs && !slices.ContainsFunc(all, func(j item) bool { return j.findCondition("Complete", "True") == nil })
+	return len(all) >= jobs && !slices.ContainsFunc(all, func(j item) bool { return !isJobComplete(j, o) })
 }
 
 // explainDelays returns what the pods of a launch are waiting for.

@@ -30,6 +30,7 @@ func TestFindFailure(t *testing.T) {
 		"failed job":       {[]string{failedJob, pod("worker", exit("state", 2)), pod("worker", exit("state", 143))}, 0, "status 2:"},
 		"crashed worker":   {[]string{pod("worker", exit("state", 1))}, 0, ""},
 		"beside a sidecar": {[]string{besideSidecar}, 0, "status 2:"},
+		"not replaced":     {[]string{strings.Replace(besideSidecar, `"exitCode": 2`, `"exitCode": 1`, 1)}, 0, "launch start"},
 		"one wrong node":   {[]string{wrongNode}, 0, ""},
 		"two wrong nodes":  {[]string{wrongNode, wrongNode}, 0, "the log"},
 		"slow registry":    {[]string{noImage}, time.Second, ""},
@@ -66,5 +67,23 @@ func TestAWorkerThatIsBeingReplacedIsAwaited(t *testing.T) {
 	}
 	if (observation{job}).hasActiveWorker(now, true) || (observation{job, p}).hasActiveWorker(now.Add(time.Hour), false) {
 		t.Error("a pod that never starts is awaited for ever")
+	}
+}
+
+func TestASweepEndsAlthoughSidecarsKeepItsPodsRunning(t *testing.T) {
+	running, succeeded := containerState{Running: &struct{}{}}, containerState{Terminated: &stateReason{}}
+	newShard := func(index string, state containerState) item {
+		p := item{Kind: "Pod"}
+		p.Metadata.Labels, p.Status.Phase = map[string]string{indexLabel: index}, "Running"
+		p.Status.Containers = []containerStatus{{Name: "proxy", State: running}, {Name: mainContainer, State: state}}
+		return p
+	}
+	job := item{Kind: "Job"}
+	job.Spec.Completions = 2
+	if (observation{job, newShard("0", succeeded), newShard("0", succeeded), newShard("1", running)}).isComplete(1) {
+		t.Error("the sweep has ended while a shard runs")
+	}
+	if !(observation{job, newShard("0", succeeded), newShard("1", succeeded)}).isComplete(1) {
+		t.Error("the sweep never ends")
 	}
 }

@@ -39,6 +39,7 @@ type pod struct {
 	patch           object
 	env             []object
 	volumes, mounts []object
+	containerNames  []string // of the containers that have been built
 	downloadsData   bool
 }
 
@@ -127,6 +128,7 @@ func (p *pod) buildContainer(name string, own object, moreMounts ...object) obje
 		},
 	}
 	maps.Copy(c, own)
+	p.containerNames = append(p.containerNames, name)
 	return c
 }
 
