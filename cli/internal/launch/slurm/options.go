@@ -40,7 +40,7 @@ func listJobOptions(fields map[string]string, given []string) (options []string)
 				value = all
 			}
 		}
-		if !slices.Contains([]string{"", "0", "(null)", "N/A", "Partition_Limit"}, value) {
+		if !slices.Contains([]string{"", "0", "*", "(null)", "N/A", "Partition_Limit"}, value) {
 			options = append(options, "--"+option+"="+value)
 		}
 	}

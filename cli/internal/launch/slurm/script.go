@@ -43,7 +43,7 @@ dir=%[4]s
 weir=$dir/weir
 # The tasks get this script's variables even after --export=NONE, and no memory limit of a surrounding job.
 export SLURM_EXPORT_ENV=ALL
-unset SLURM_MEM_PER_CPU SLURM_MEM_PER_GPU SLURM_MEM_PER_NODE
+unset SRUN_EXPORT_ENV SLURM_MEM_PER_CPU SLURM_MEM_PER_GPU SLURM_MEM_PER_NODE
 tasks=(srun --ntasks=%[5]d --cpus-per-task="$SLURM_CPUS_PER_TASK" --kill-on-bad-exit)
 
 # Before the time limit the workers deliver their rounds. Then the job returns to the queue.
