@@ -25,11 +25,13 @@ const (
 	// locateCommand sets s to the folder of the last run, and l to the log. Releases up to 0.3.0 had one
 	// folder, state.
 	locateCommand = `s=$(cat $i.run 2>/dev/null || echo state); l=$s/$i.log; [ -f $l ] || l=$i.log; `
+	// readReasonCommand prints the stop reason in the summary whose path follows.
+	readReasonCommand = `sed -n 's/^ *"stopped_by": *"\(.*\)".*/\1/p'`
 	// inspectCommand sleeps because the exit status is written a moment after the process has ended.
 	inspectCommand = locateCommand + `[ -f $l ] || continue; ` +
 		isAliveCommand + ` || { [ -s $s/$i.exit ] || sleep 1; ` + isAliveCommand + ` || p=; }; ` +
 		`echo "process|$i|$s|$p|$(cat $s/$i.exit)|$(ls $s/$i/ending)|$(tail -n 1 $s/$i/run/versions.csv | cut -d , -f 1)|` +
-		`$(sed -n 's/^ *"stopped_by": *"\(.*\)".*/\1/p' $s/$i/run/summary.json)"; ` +
+		`$(` + readReasonCommand + ` $s/$i/run/summary.json)"; ` +
 		`n=$(cat $s/$i.begin); tail -n +$((${n:-0} + 1)) $l | tail -n 8 | awk '{ print "|" $0 }'`
 )
 

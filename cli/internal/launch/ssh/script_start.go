@@ -17,6 +17,7 @@ import (
 	"weir/cli/console"
 	"weir/cli/internal/launch"
 	"weir/config"
+	"weir/internal/ending"
 	"weir/internal/json"
 	"weir/internal/words"
 	"weir/transport"
@@ -150,7 +151,7 @@ func (s *Script) locateRun(ctx context.Context, in inspection, name string) erro
 	isResumed := false
 	s.runDir = "runs/" + transport.Token(name)
 	command := fmt.Sprintf(`r=%s; if grep -qsxF -e %s -e %s state/$i/run/config.yaml; then r=state; echo released; fi; `+
-		`[ ! -f $r/$i/run/summary.json ] || echo finished; ! grep -qs '"stopped_by": *"error"' $r/$i/run/summary.json || echo failed`,
+		`[ ! -f $r/$i/run/summary.json ] || { echo ended; echo "by $(`+readReasonCommand+` $r/$i/run/summary.json)"; }`,
 		s.runDir, words.ShellQuote("name: "+name), words.ShellQuote(`name: "`+name+`"`))
 	var found strings.Builder
 	err := s.visitMachines(in.selectProcesses(isAnswering), &found, func(machine string, own []Process, out io.Writer) error {
@@ -167,13 +168,13 @@ func (s *Script) locateRun(ctx context.Context, in inspection, name string) erro
 		}
 		isResumed = isResumed || slices.Contains(p.Flags, "--resume")
 	}
-	if !isResumed && slices.Contains(lines, "finished") {
+	if !isResumed && slices.Contains(lines, "ended") {
 		return fmt.Errorf("the run %s has ended, and keeps its results: begin another with --set name=NEW, "+
 			"or continue it with --resume --set stop.versions=N", name)
 	}
 	// Workers get the flag only if they need it: the machines' binary may be of a release that lacks it.
 	for i, p := range in {
-		if p.Role == workerRole && slices.Contains(lines, "failed") {
+		if p.Role == workerRole && slices.Contains(lines, "by "+ending.Error) {
 			in[i].Flags = append(slices.Clip(p.Flags), "--resume")
 		}
 	}
