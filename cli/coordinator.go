@@ -169,7 +169,8 @@ func reloadUsers(err error, server *transport.Server, log *zap.Logger) {
 // of err, since the NATS server's error has no type.
 func portInUseHint(err error, key string) string {
 	if strings.Contains(err.Error(), "address already in use") {
-		return " (another node or run may be using this port; change it in the cluster file: " + key + ")"
+		return " (another node or run may be using this port; give weir launch ssh another --port, or change it in the cluster file: " +
+			key + ")"
 	}
 	return ""
 }

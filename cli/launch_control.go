@@ -15,6 +15,7 @@ import (
 	"weir/internal/ending"
 	"weir/internal/words"
 	"weir/record"
+	"weir/replica"
 )
 
 // launchArg names the launch that a command acts on.
@@ -49,8 +50,31 @@ func (c *launchStartCmd) Run(ctx context.Context, term console.Terminal) error {
 			return console.Usagef("%s has failed; %s", l.Name, advice)
 		}
 		warnOfUnsentEdits(term, l)
-		return startLaunch(ctx, term, l, b)
+		wasStarted := l.HasSubmission()
+		err := startLaunch(ctx, term, l, b)
+		if err == nil && wasStarted && l.Nodes > 0 {
+			warnOfExcludedClients(ctx, term, l, b)
+		}
+		return err
 	})
+}
+
+// warnOfExcludedClients names the clients that a start has not brought back, since it leaves their workers alone.
+func warnOfExcludedClients(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend) {
+	state, err := b.Observe(ctx)
+	if err != nil || state.Status == nil {
+		return
+	}
+	var excluded []string
+	for _, c := range state.Status.Clients {
+		if c.Standing == replica.Excluded && c.Worker != "" {
+			excluded = append(excluded, fmt.Sprint("client ", c.ID))
+		}
+	}
+	if len(excluded) > 0 {
+		fmt.Fprintf(term.Err, "weir: warning: the run still excludes %s, until the workers restart: correct the cause, and use %s and then %s\n",
+			words.ShortList(excluded), l.FormatCommand("pause"), l.FormatCommand("update"))
+	}
 }
 
 func startLaunch(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend) error {
