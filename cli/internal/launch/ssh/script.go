@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"weir/cli/internal/display"
 	"weir/cli/internal/launch"
 	"weir/cli/local"
 	"weir/coordinator/web"
@@ -58,6 +59,7 @@ func (s *Script) Status(ctx context.Context) error {
 // a worker's scripts, which problem.exit_timeout bounds.
 func (s *Script) Wait(ctx context.Context, formatProgress func(web.Status) string) error {
 	var silence, lingering stopwatch
+	var attendance display.Attendance
 	notes, lastLine := launch.NotePrinter{Out: s.Term.Err}, time.Now()
 	return launch.PollUntil(ctx, func() (bool, error) {
 		in := s.inspectProcesses(ctx, s.Processes)
@@ -84,6 +86,7 @@ func (s *Script) Wait(ctx context.Context, formatProgress func(web.Status) strin
 		if notes.PrintNew(lost...); time.Since(lastLine) > launch.MaxWaitInterval {
 			lastLine = time.Now()
 			if status := s.readStatus(ctx, in); status != nil {
+				notes.PrintNew(append(lost, attendance.TakeNotices(status, time.Now())...)...)
 				fmt.Fprintln(s.Term.Err, launch.MaskLines(status.Run+": "+formatProgress(*status)))
 			}
 		}
