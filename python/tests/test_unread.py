@@ -50,3 +50,11 @@ def test_a_watched_round_is_an_ordinary_one(clone):
     assert clone(round) == make_round() == round
     watch.end_round()
     assert type(round) is Round
+
+
+@pytest.mark.parametrize("is_round", [False, True])
+def test_a_new_rate_is_named_as_unused_unless_a_round_reads_it(is_round):
+    keys = UnreadKeys(["local.lr_changes"])
+    assert keys.watch(make_round(), is_round=is_round).local["lr"] == 0.1
+    keys.end_round()
+    assert ("the new learning rate is unused" in notices.take_warning()) != is_round
