@@ -1,20 +1,24 @@
 """The steps of a sequence that differ between back ends."""
 
+import json
 import os
 import re
 import shutil
 import time
 from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 
 from labs import IMAGE, OUT_OF_SERVICE, retry
-from sequence import TOKEN, Sequence
+from sequence import TOKEN, Sequence, read_rounds
 
 LOGIN_SCRIPTS = [".bashrc", ".zshenv", ".tcshrc", ".config/fish/config.fish"]
+INTERACTIVE_CONFIG = "Host gpu*\nRequestTTY force\nRemoteCommand tmux\n"
 
 
 class SSH(Sequence):
     machines: list[int]  # those with a worker
+    lost: int | None = None
 
     def vary_site(self) -> None:
         shells = [path for n in ("sh", "bash", "zsh", "tcsh", "fish") if (path := shutil.which(n))]
@@ -29,6 +33,15 @@ class SSH(Sequence):
                 (home / name).parent.mkdir(parents=True, exist_ok=True)
                 (home / name).write_text(script + "\n")
         self.history.append(f"({shell}: {script})")
+        config = self.lab.lab / "home/login/.ssh/config"
+        text = config.read_text().removesuffix(INTERACTIVE_CONFIG)
+        if self.site and self.site.random() < 0.3:
+            text += INTERACTIVE_CONFIG
+            self.history.append("(RemoteCommand)")
+        config.write_text(text)
+
+    def count_logins(self) -> int:
+        return sum(log.read_text().count("Accepted ") for log in self.lab.lab.glob("n?.log"))
 
     def submit(self, arguments: str) -> None:
         self.workers = max(3, self.workers)  # three nodes survive a cut
@@ -39,7 +52,9 @@ class SSH(Sequence):
         self.weir("start", fails=True, says=f"has no {self.interpreter}")
         self.check_nothing_left()
         self.shell.run(f"{command} --setup '. {self.tools}/venv/activate'")
+        logins = self.count_logins()
         self.weir("start")
+        assert self.count_logins() - logins == self.workers
 
     def list_projects(self) -> Iterable[Path]:
         return self.lab.lab.glob(f"home/*/weir-launches/{self.name}-*/project")
@@ -81,6 +96,42 @@ class SSH(Sequence):
             self.toggle_machine(n)
         self.weir("start")
 
+    def disturb(self) -> None:
+        """Freezes a worker until a wait has said so."""
+        n = self.random.choice(self.machines)
+        (file,) = self.lab.lab.glob(f"home/n{n}/weir-launches/{self.name}-*/worker-*.pid")
+        log = self.lab.folder / f"{self.name}.log"
+        waiter = self.shell.start(f"echo $$ >{log}; exec weir launch wait {self.launch} &>>{log}")
+        self.lab.run(f"ssh n{n} /bin/kill -STOP {int(file.read_text())}")
+        retry(lambda: self.lab.run(f"cat {log}", says=f"{file.stem} is lost"))
+        self.lab.run(f"ssh n{n} /bin/kill -CONT {int(file.read_text())}")
+        retry(lambda: self.lab.run(f"cat {log}", says=f"{file.stem} is back"))
+        self.lab.run(f"kill $(head -n 1 {log})")
+        waiter.communicate()
+
+    def lose_machine(self) -> None:
+        """Gives up a machine with a node and a worker, whose disk never returns."""
+        for n in {1, 2, 3, 4} - set(self.machines):
+            self.toggle_machine(n)
+        folder = max(
+            self.lab.lab.glob(f"home/*/weir-launches/{self.name}-*/node-*.pid"),
+            key=lambda file: file.stat().st_mtime,
+        ).parent
+        self.lost = int(folder.parents[1].name.removeprefix("n"))
+        self.lab.control("cut", self.lost)
+        self.given_up = set(read_rounds(folder.glob("project/files/rounds-*")))
+        self.seen -= self.given_up
+        shutil.rmtree(folder)
+        self.follow_advice(self.weir("status", fails=None), "scale", f"gpu{self.lost}")
+        self.machines.remove(self.lost)
+        self.workers -= 1
+        self.lost_states.append((0, time.time()))
+
+    def deliver(self) -> None:
+        super().deliver()
+        if self.lost:  # for the next sequence
+            self.lab.control("boot", self.lost)
+
     def stop_without_a_machine(self) -> None:
         n = self.random.choice(self.machines)
         self.lab.control("cut", n)
@@ -107,7 +158,7 @@ class Slurm(Sequence):
     def vary_site(self) -> None:
         if not self.site:
             return
-        self.exported = self.site.choice(["ALL", "PATH,HUB_TOKEN"])
+        self.exported = self.site.choice(["ALL", "NONE", "PATH,HUB_TOKEN"])
         self.history.append(f"(--export={self.exported})")
         if self.site.random() < 0.5:
             self.shell.variables |= {"SLURM_JOB_ID": "99999", "SLURM_MEM_PER_NODE": "500"}
@@ -119,11 +170,17 @@ class Slurm(Sequence):
             wrapper.chmod(0o755)
             self.shell.variables["PATH"] = f"{wrapper.parent}:{self.shell.variables['PATH']}"
             self.history.append("(sbatch greets)")
+        if self.site.random() < 0.3:
+            self.shell.variables["SRUN_EXPORT_ENV"] = "NONE"
+            self.history.append("(SRUN_EXPORT_ENV)")
 
     def submit(self, arguments: str) -> None:
         options = ["--partition=other", "--time=50", "--job-name=mine", "--ntasks-per-node=1"]
         command = f"weir launch slurm {arguments} --workers {self.workers} --secret HUB_TOKEN"
         command += f" --nodes {self.random.choice([1, 3])} --sbatch=--export={self.exported}"
+        if self.exported == "NONE":
+            (self.lab.folder / "token").write_text(f"export HUB_TOKEN={TOKEN}\n")
+            command += f" --setup '. {self.tools}/venv/activate; . {self.lab.folder}/token'"
         if self.random.random() < 0.5:
             self.shell.run(f"{command}; sbatch {' '.join(options)} {self.launch}/job.sbatch")
         else:
@@ -147,6 +204,12 @@ class Slurm(Sequence):
         if not is_brief:
             self.lab.control("boot", n)
 
+    def disturb(self) -> None:
+        """Preempts the job, whose partition has a grace time."""
+        restarts = self.lab.run("squeue -h -O RestartCnt")
+        self.lab.run("srun --partition=urgent --nodes=4 --exclusive true")
+        retry(lambda: self.lab.run(f"(($(squeue -h -O RestartCnt) > {int(restarts)}))"))
+
     def stop_without_a_machine(self) -> None:
         """A job does not outlive a machine, so this one reaches its time limit instead."""
         restarts = self.lab.run("squeue -h -O RestartCnt")
@@ -166,6 +229,43 @@ class Slurm(Sequence):
 class Kubernetes(Sequence):
     interpreter = "python"
 
+    def vary_site(self) -> None:
+        """Gives the pods a sidecar whose name comes before those of weir's containers."""
+        self.sidecar = {3: "classic", 4: "native"}.get(self.seed % 5, "no")
+        proxy = {"name": "proxy", "image": IMAGE, "args": ["launch", "step", "idle"]}
+        spec = {
+            "classic": {"containers": [proxy]},
+            "native": {"initContainers": [proxy | {"restartPolicy": "Always"}]},
+        }.get(self.sidecar, {})
+        (self.project / "pod.json").write_text(json.dumps({"spec": spec}))
+        self.history.append(f"({self.sidecar} sidecar)")
+
+    def disturb(self) -> None:
+        """Kills a worker, as the kernel does for lack of memory."""
+        processes = self.lab.run("ps -eo pid,args")
+        pid = re.findall(rf"(\d+) /weir worker --id={self.name}-", processes)[0]
+        self.lab.run(f"kill -KILL {pid}")
+        if self.sidecar == "classic":
+            self.weir("wait", fails=True, says="weir launch start")
+            self.finish_waiter(1)
+            self.weir("start")
+
+    def deliver(self) -> None:
+        super().deliver()
+        if self.sidecar == "no":
+            return
+        self.history.append("sweep")
+        shell = replace(self.lab, folder=self.lab.folder / f"{self.name}-sweep")
+        shell.folder.mkdir()
+        shell.variables = {"PATH": self.shell.variables["PATH"]}
+        (shell.folder / "s.yaml").write_text("clients: {count: 2}\nstop: {versions: 2}\n")
+        shell.run(
+            f"weir launch sweep s.yaml --over local.lr=0.1,0.3 --workers 2 --image {IMAGE} "
+            f"--name s --namespace {self.name} --pod-patch '{self.project}/pod.json'; "
+            "for verb in start wait delete; do weir launch $verb launches/s; done; "
+            "test -s runs/s-1/table.md"
+        )
+
     def kubectl(self, command: str) -> str:
         return self.lab.run(f"kubectl -n {self.name} {command}")
 
@@ -178,7 +278,7 @@ class Kubernetes(Sequence):
             "kubectl config rename-context lab other"
         )
         command = f"weir launch kubernetes {arguments} --workers {self.workers} --image {IMAGE}"
-        command += " --secret hub --storage-class lab"
+        command += " --secret hub --storage-class lab --pod-patch pod.json"
         if self.random.random() < 0.5:
             self.shell.run(command)
             self.kubectl(f"apply -f {self.launch}/manifests.yaml")

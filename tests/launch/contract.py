@@ -39,7 +39,12 @@ def choose_steps(seed: int) -> list[str]:
     chooser.shuffle(steps)
     if seed % 3 == 1:
         steps.insert(chooser.randrange(len(steps) + 1), "fail_and_update")
-    return [*steps, changes[1], "stop" if seed % 5 else "stop_without_a_machine"]
+    if seed % 3 == 2:
+        steps.insert(chooser.randrange(len(steps) + 1), "steer")
+    steps.append(changes[1])
+    if seed % 3 == 0:
+        steps += ["disturb"] if seed % 2 or seed % 5 == 0 else ["lose_machine", "steer"]
+    return [*steps, "stop" if seed % 5 else "stop_without_a_machine"]
 
 
 def make_tools(folder: Path) -> None:
@@ -63,9 +68,9 @@ def make_tools(folder: Path) -> None:
     interpreter.chmod(0o755)
 
 
-def play_in_lab(backend: str, seeds: deque[int], tools: Path, number: int) -> bool:
+def play_in_lab(backend: str, seeds: deque[int], tools: Path, name: str) -> bool:
     """Plays sequences until none is left. The first failure ends its lab."""
-    with open_lab(backend, tools / f"{backend}{number}") as lab:
+    with open_lab(backend, tools / f"{backend}{name}") as lab:
         if backend == "kubernetes":
             load_image(lab, tools / "bin/weir", tools / "lib/weir", "numpy")
         while seeds:
@@ -83,6 +88,14 @@ def play_in_lab(backend: str, seeds: deque[int], tools: Path, number: int) -> bo
     return True
 
 
+def play_in_labs(backend: str, seeds: deque[int], tools: Path, number: int) -> bool:
+    """Continues in a new lab after each failure."""
+    failures = 0
+    while seeds:
+        failures += not play_in_lab(backend, seeds, tools, f"{number}-{failures}")
+    return failures == 0
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("sequences", nargs="*", default=["ssh:0", "slurm:0"])
@@ -98,7 +111,7 @@ def main() -> int:
     with make_work_folder() as tools, ThreadPoolExecutor(len(BACKENDS) * args.labs) as pool:
         make_tools(tools)
         labs = [
-            pool.submit(play_in_lab, backend, queue, tools, number)
+            pool.submit(play_in_labs, backend, queue, tools, number)
             for backend, queue in queues.items()
             for number in range(min(len(queue), args.labs))
         ]

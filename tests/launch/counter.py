@@ -26,8 +26,9 @@ class Counter(weir.Trainer):
             raise ValueError("bad input")
         rounds = client.state["rounds"] = client.state.get("rounds", 0) + 1
         origin = f"{CODE}/{os.environ.get('NOTE')}/{len(os.environ.get('HUB_TOKEN', ''))}"
+        rate = f"{round.version} {round.local['lr']}"
         with open(f"rounds-{client.id}.txt", "a") as journal:
-            journal.write(f"{time.time()} {client.id} {rounds} {origin}\n")
+            journal.write(f"{time.time()} {client.id} {rounds} {rate} {origin}\n")
         return {"x": model["x"] + 1}, weir.TrainResult(1.0, samples=1)
 
 

@@ -20,6 +20,7 @@ from typing import NamedTuple
 from labs import SYSTEM_PATH, TIMEOUT_SECONDS, Shell, retry
 
 CLIENTS = 6
+FIRST_RATE, LOWERED_RATE = 0.05, 0.01
 TOKEN = "a-secret-of-the-operator"
 NOTE = "it's $(not) run"
 
@@ -30,12 +31,18 @@ class Round(NamedTuple):
     time: float
     client: int
     number: int
+    version: int
+    rate: float
     origin: str
 
 
+def parse_round(line: str) -> Round:
+    at, client, number, version, rate, origin = line.split(" ", 5)
+    return Round(float(at), int(client), int(number), int(version), float(rate), origin)
+
+
 def read_rounds(journals: Iterable[Path]) -> list[Round]:
-    lines = (line.split(" ", 3) for path in journals for line in path.read_text().split("\n")[:-1])
-    return sorted(Round(float(at), int(client), int(n), origin) for at, client, n, origin in lines)
+    return sorted(parse_round(line) for f in journals for line in f.read_text().split("\n")[:-1])
 
 
 class Sequence(ABC):
@@ -45,17 +52,19 @@ class Sequence(ABC):
 
     def __init__(self, lab: Shell, tools: Path, seed: int) -> None:
         self.random, self.tools, self.name = random.Random(seed), tools, f"run{seed}"
-        self.project = lab.folder / f"project {seed}"
+        self.seed, self.project = seed, lab.folder / f"project {seed}"
         self.folder = self.project / "launches" / self.name
         self.launch = shlex.quote(str(self.folder))
         variables = {"PATH": f"{tools}/venv:{SYSTEM_PATH}", "HUB_TOKEN": TOKEN}
         self.lab, self.shell = lab, replace(lab, folder=self.project, variables=variables)
         self.workers, self.version = self.random.randint(2, 4), 0
         self.seen: set[Round] = set()
+        self.given_up: set[Round] = set()  # on a lost disk; an earlier fetch may have some
         self.lost_states: list[tuple[float, float]] = []  # when clients may have begun anew
         self.waiter: subprocess.Popen[str] | None = None
         self.history: list[str] = []
         self.corrected_at = math.inf
+        self.lowered_from = math.inf  # a version
         self.site = random.Random(f"site {seed}") if seed else None  # seed 0 has the plain lab
 
     def vary_site(self) -> None:  # noqa: B027
@@ -72,6 +81,14 @@ class Sequence(ABC):
     @abstractmethod
     def cut(self) -> None:
         """Cuts the power of a machine, and repairs the run as the manual says."""
+
+    @abstractmethod
+    def disturb(self) -> None:
+        """Interrupts a worker in the cluster's own way, while all machines answer."""
+
+    def lose_machine(self) -> None:
+        """Loses a machine for good. Only over ssh does that differ from a cut."""
+        self.cut()
 
     @abstractmethod
     def fail_to_scale(self) -> None:
@@ -155,6 +172,29 @@ class Sequence(ABC):
         self.weir("update", says="train.py changed after version")
         (self.project / "train.py").write_text(code)
 
+    def steer(self) -> None:
+        """Lowers the learning rate, and keeps the code."""
+        self.weir("pause")
+        self.finish_waiter(1)
+        self.weir("update --set seed=2", fails=True, says="seed cannot change")
+        code = (self.project / "train.py").read_text()
+        (self.project / "train.py").write_text(code.replace("edited", "original"))
+        said = self.weir(f"update --set local.lr={LOWERED_RATE}", says="start from version")
+        (self.project / "train.py").write_text(code)
+        assert ("ignores your edits of stop.versions" in said) == ("edit" in self.history), said
+        self.lowered_from = int(re.findall(r"start from version (\d+)", said)[0])
+
+        def check_lowered() -> None:
+            assert self.read_disks()[-1].rate == LOWERED_RATE
+
+        retry(check_lowered)
+
+    def follow_advice(self, said: str, verb: str, machine: str = "") -> None:
+        """Runs a command as weir has printed it."""
+        command = re.search(rf"weir launch {verb} '[^']*'( --remove MACHINE --force)?", said)
+        assert command, said
+        self.shell.run(command[0].replace("MACHINE", machine))
+
     def wait(self) -> None:
         """Leaves a wait running beside the following steps."""
         self.waiter = self.waiter or self.shell.start(f"weir launch wait {self.launch}")
@@ -189,8 +229,10 @@ class Sequence(ABC):
         self.shell.run(f"grep -rl {TOKEN} {self.launch}", fails=True)
         results = self.find_results()
         self.weir("delete")
-        assert set(read_rounds(results.glob("files/*/rounds-*"))) == self.seen, "files are lost"
+        fetched = set(read_rounds(results.glob("files/*/rounds-*")))
+        assert fetched - self.given_up == self.seen, "files are lost"
         assert json.loads((results / "summary.json").read_text())["versions"] >= self.version
+        assert "earlier rate" not in (results / "summary.json").read_text()
         assert (results / "model.safetensors").stat().st_size > 0
         assert len(list(results.glob("clients/*.state"))) == CLIENTS, "states are lost"
         revisions = json.loads((results / "code.json").read_text())["revisions"]
@@ -205,6 +247,7 @@ class Sequence(ABC):
         for r in rounds:
             code = "original" if r.time < self.corrected_at else "corrected"
             assert r.origin == f"{code}/{NOTE}/{len(TOKEN)}", r
+            assert r.rate == (FIRST_RATE if r.version < self.lowered_from else LOWERED_RATE), r
         for client in range(CLIENTS):
             for old, new in pairwise(r for r in rounds if r.client == client):
                 may_be_lost = any(old.time < b and a < new.time for a, b in self.lost_states)
