@@ -264,7 +264,8 @@ func buildJobSpec(p *pod) object {
 		rules = append(rules, onStatus("Ignore", supervise.ExitTerminated), onStatus("FailJob", supervise.ExitPermanent, statusNotStarted))
 	}
 	return object{
-		"backoffLimit": maxWorkerFailures, "podReplacementPolicy": "Failed", "template": template, "podFailurePolicy": object{"rules": rules},
+		"backoffLimit": maxWorkerFailures, "podReplacementPolicy": "Failed", "template": template,
+		"podFailurePolicy": object{"rules": rules},
 	}
 }
 

@@ -85,9 +85,9 @@ func (c *Connections) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	for machine, socket := range c.sockets {
-		if socket != "" {
-			_ = c.run(ctx, nil, nil, nil, "ssh", "-o", "ControlPath="+socket, "-O", "exit", machine) // the connection may have ended
-			os.RemoveAll(filepath.Dir(socket))                                                       //nolint:errcheck // in the system's temporary folder
+		if socket != "" { // its connection may have ended already
+			_ = c.run(ctx, nil, nil, nil, "ssh", "-o", "ControlPath="+socket, "-O", "exit", machine)
+			os.RemoveAll(filepath.Dir(socket)) //nolint:errcheck // in the system's temporary folder
 		}
 	}
 	clear(c.sockets)
