@@ -233,10 +233,9 @@ class Kubernetes(Sequence):
         """Gives the pods a sidecar whose name comes before those of weir's containers."""
         self.sidecar = {3: "classic", 4: "native"}.get(self.seed % 5, "no")
         proxy = {"name": "proxy", "image": IMAGE, "args": ["launch", "step", "idle"]}
-        spec = {
-            "classic": {"containers": [proxy]},
-            "native": {"initContainers": [proxy | {"restartPolicy": "Always"}]},
-        }.get(self.sidecar, {})
+        spec = {}
+        if self.sidecar == "native":
+            spec["initContainers"] = [proxy | {"restartPolicy": "Always"}]
         (self.project / "pod.json").write_text(json.dumps({"spec": spec}))
         self.history.append(f"({self.sidecar} sidecar)")
 
@@ -266,11 +265,19 @@ class Kubernetes(Sequence):
             "test -s runs/s-1/table.md"
         )
 
+    def inject_sidecars(self) -> None:
+        self.kubectl(f"apply -f '{Path(__file__).with_name('sidecar.yaml')}'")
+        self.kubectl(f"label namespace {self.name} sidecar=classic")
+        probe = f"kubectl -n {self.name} run test --image={IMAGE} --dry-run=server -o yaml"
+        retry(lambda: self.lab.run(probe, says="name: proxy"))
+
     def kubectl(self, command: str) -> str:
         return self.lab.run(f"kubectl -n {self.name} {command}")
 
     def submit(self, arguments: str) -> None:
         self.kubectl(f"create namespace {self.name}")
+        if self.sidecar == "classic":
+            self.inject_sidecars()
         self.kubectl(f"create secret generic hub --from-literal HUB_TOKEN={TOKEN}")
         self.kubectl("create quota claims --hard persistentvolumeclaims=7")
         self.lab.run(  # for the other shell
