@@ -36,7 +36,9 @@ def test_nested_values():
 
 
 def test_numpy_numbers_become_python_numbers():
-    assert there_and_back({"loss": np.float32(0.5), "n": np.int64(3)}) == {"loss": 0.5, "n": 3}
+    state = there_and_back({"loss": np.float32(0.5), "n": np.int64(3)})
+    assert state == {"loss": 0.5, "n": 3}
+    assert [type(value) for value in state.values()] == [float, int]
 
 
 def test_other_objects_are_named():
