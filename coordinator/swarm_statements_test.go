@@ -34,11 +34,13 @@ func (s *swarmLab) explainsIncident(e record.Event, summary *record.Summary) boo
 	hasRestarted := s.resumes.Load() || s.hasSeenExclusion || strings.Contains(fmt.Sprint(s.outcomes), "wait for")
 	harmsNodes := hasRestarted || p.hasFault("node", "leader", "everything", "restart")
 	harmsLinks := harmsNodes || p.Lossy || p.hasFault("cut", "freeze", "slow")
+	dropsHeartbeats := p.Lossy || p.hasFault("slow queues")
 	hasErrors := p.Typo == "train" || p.hasFault("fail trainers")
 	for phrase, isExplained := range map[string]bool{
 		record.LeaderElected:       harmsNodes,
 		record.NodeLost:            harmsNodes,
-		record.WorkerLost:          p.harmsWorkers() || s.resumes.Load() && p.StartGapMs > 1000,
+		record.WorkerLost:          p.harmsWorkers() || dropsHeartbeats || s.resumes.Load() && p.StartGapMs > 1000,
+		"elections within":         harmsNodes,
 		"cannot write to its disk": p.hasFaultAt(e.Machine, "break disk"),
 		"has been training for":    p.hasFaultAt(e.Machine, "hang trainer", "freeze worker"),
 		"waiting for the model":    harmsLinks,

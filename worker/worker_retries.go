@@ -69,21 +69,37 @@ type evaluationRetrier struct {
 	hasGivenUp   bool // since the last success; a site that always fails must not delay every evaluation
 }
 
-// runEvaluation calls evaluate, and again after a failure of the trainer if mayRetry is set.
-func (r *evaluationRetrier) runEvaluation(ctx context.Context, log *zap.Logger, mayRetry bool, evaluate func() error) error {
+// centralRetryTimeout is shorter than the time after which the leader reassigns an evaluation, or every
+// worker would retry a lasting error in turn. The leader gives a failed evaluation to a second worker.
+const centralRetryTimeout = 25 * time.Second
+
+// findTimeout returns how long a failed evaluation is retried. evaluated is that of protocol.Beat.
+func (r *evaluationRetrier) findTimeout(run *config.Config, evaluated uint64) time.Duration {
+	switch {
+	case evaluated == 0 && !r.hasSucceeded, r.hasGivenUp, !allowsRetries(run):
+		return 0
+	case run.Evaluate.By == "clients":
+		return retry.Timeout
+	}
+	return centralRetryTimeout
+}
+
+// runEvaluation calls evaluate, and again after each failure of the trainer until the timeout.
+func (r *evaluationRetrier) runEvaluation(ctx context.Context, log *zap.Logger, timeout time.Duration, evaluate func() error) error {
+	deadline := time.Now().Add(timeout)
 	for backoff := (retry.Backoff{}); ; {
 		err := evaluate()
 		var failure *problem.Failure
-		delay, shouldRetry := backoff.RecordFailure(time.Now())
-		if !errors.As(err, &failure) || !mayRetry || r.hasGivenUp || !shouldRetry {
+		delay, _ := backoff.RecordFailure(time.Now())
+		if !errors.As(err, &failure) || time.Until(deadline) <= 0 {
 			r.hasSucceeded, r.hasGivenUp = r.hasSucceeded || err == nil, err != nil
 			return err
 		}
-		log.Warn("an evaluation has failed; retrying it for up to a minute", zap.Error(err))
+		log.Warn("an evaluation has failed; retrying it", zap.Error(err))
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(delay):
+		case <-time.After(min(delay, time.Until(deadline))):
 		}
 	}
 }

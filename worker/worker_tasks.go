@@ -214,8 +214,8 @@ func (a *taskJob[T]) evaluate(ctx context.Context, base *modelVersion[T]) error 
 			return nil
 		}
 	}
-	mayRetry := (a.leaderHeartbeatAtStart.Evaluated > 0 || a.retrier.hasSucceeded) && allowsRetries(&a.cfg.Run)
-	err := a.retrier.runEvaluation(ctx, a.trainerLog, mayRetry, func() error { return a.measureModel(ctx, x) })
+	timeout := a.retrier.findTimeout(&a.cfg.Run, a.leaderHeartbeatAtStart.Evaluated)
+	err := a.retrier.runEvaluation(ctx, a.trainerLog, timeout, func() error { return a.measureModel(ctx, x) })
 	var failure *problem.Failure
 	switch {
 	case ctx.Err() != nil: // the worker is shutting down
