@@ -226,6 +226,11 @@ func (t *sessionTable) isUnresponsive(w *workerSession) bool {
 	return t.leaseClock.now-w.lastHeartbeat >= unresponsiveTimeout
 }
 
+// hasSuccessor reports whether another session has the name or a client of one that has ended.
+func (t *sessionTable) hasSuccessor(w *workerSession) bool {
+	return t.workers[w.name] != nil || slices.ContainsFunc(w.clients, func(id uint32) bool { return t.clientHosts.get(id) != nil })
+}
+
 // readDelays returns what w has lately reported of its rounds, or nil if its reports cannot tell.
 func (t *sessionTable) readDelays(w *workerSession) *protocol.Delays {
 	if t.isUnresponsive(w) || !w.hasJoined {

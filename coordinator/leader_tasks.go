@@ -134,7 +134,10 @@ func (t *taskScheduler[T]) assignTask(ctx context.Context) error {
 	if t.Task == (protocol.Task{}) {
 		return nil
 	}
-	maps.DeleteFunc(t.assignees, func(w *workerSession, r *protocol.Result) bool { return r == nil && t.sessions.workers[w.name] != w })
+	maps.DeleteFunc(t.assignees, func(w *workerSession, r *protocol.Result) bool {
+		// A successor evaluates the same clients, which would count twice.
+		return t.sessions.workers[w.name] != w && (r == nil || t.sessions.hasSuccessor(w))
+	})
 	federated := t.Evaluate > 0 && t.cfg.Run.Evaluate.By == "clients"
 	if !federated {
 		t.revokeTimedOutTask()

@@ -41,6 +41,7 @@ func (s *swarmLab) explainsIncident(e record.Event, summary *record.Summary) boo
 		record.NodeLost:            harmsNodes,
 		record.WorkerLost:          p.harmsWorkers() || dropsHeartbeats || s.resumes.Load() && p.StartGapMs > 1000,
 		"elections within":         harmsNodes,
+		"behind, so the loss":      harmsNodes,
 		"cannot write to its disk": p.hasFaultAt(e.Machine, "break disk"),
 		"has been training for":    p.hasFaultAt(e.Machine, "hang trainer", "freeze worker"),
 		"waiting for the model":    harmsLinks,

@@ -171,13 +171,18 @@ func (s *swarmLab) awaitAlarm(f swarmFault, alarm string) error {
 		return nil // the client has had no round to hold up
 	}
 	before := leader.clientStatuses()[f.Target]
-	if pollUntil(namingTimeout, func() bool { return isNamed() || s.readStatus().Stopped != "" }); isNamed() {
+	struckAt, timeout := time.Now(), namingTimeout
+	if s.plan.Lossy || s.plan.hasFault("slow") { // a round is overdue after ten usual ones, which then take seconds
+		timeout *= 5
+	}
+	if pollUntil(timeout, func() bool { return isNamed() || s.readStatus().Stopped != "" }); isNamed() {
 		s.outcomes = append(s.outcomes, "named: "+f.Kind)
 	} else if now := leader.clientStatuses()[f.Target]; s.readStatus().Stopped == "" && s.cfg.Staleness.Cutoff == 0 &&
 		before.State == web.Working && now.State == web.Working {
-		return fmt.Errorf("statements: %s is not named after %v: %+v", f.Kind, namingTimeout, now)
+		return fmt.Errorf("statements: %s is not named after %v: %+v", f.Kind, timeout, now)
 	}
-	sleepMs(f.ForMs)
+	// The alarm may be that of the worker's other client, and a round that ends in time counts as a usual one.
+	time.Sleep(max(time.Duration(f.ForMs)*time.Millisecond, 32*time.Second-time.Since(struckAt)))
 	return nil
 }
 
