@@ -131,6 +131,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 		if err := record.PublishInterim(r.dir); err != nil {
 			fmt.Fprintf(term.Err, "weir: warning: %v\n", err)
 		}
+		runfolder.SettleModelBackup(r.dir, false, p.PrintNotice)
 		fmt.Fprintf(term.Err, "weir: interrupted; go on with: weir up --resume %s%s\n", display.ShellQuote(r.dir), c.formatDataFlag())
 		return errAlreadyReported
 	}
@@ -141,6 +142,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
+	runfolder.SettleModelBackup(r.dir, checkRunResult(loaded.Summary) == nil, p.PrintNotice)
 	j := &runfolder.Run{
 		Config: r.cfg, Dir: r.dir, DataFlag: c.formatDataFlag(), FlowerServer: server,
 		RerunCommand: display.FormatCommand("up", cmp.Or(c.Config, filepath.Join(r.dir, "config.yaml")), c.Set),

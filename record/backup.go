@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// ModelBackupFile is the final model of a simulation whose extension has not finished. An extension
+// ModelBackupFile is the final model of a run whose extension has not finished. That of a simulation
 // begins at the last checkpoint, so one that fails early leaves an older model as the run's own.
 const ModelBackupFile = "model-before-resume.safetensors"
 

@@ -107,6 +107,9 @@ func (c *Cluster) ApplyStopConditions() error {
 	if err == nil {
 		err = atomicfile.WriteBytes(filepath.Join(c.Dir, record.ConfigFile), c.Config.Written())
 	}
+	if by, _ := record.StoppedBy(c.Dir); err == nil && c.Finished && by != "" { // a failed extension keeps the earlier backup
+		err = record.BackUpModel(c.Dir)
+	}
 	if err == nil && c.Finished {
 		c.Finished = false
 		err = record.Unfinish(c.Dir, c.nodeRecordDirs())

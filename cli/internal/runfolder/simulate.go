@@ -82,7 +82,7 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	var diverged *simulate.DivergedError
 	interrupted := errors.Is(err, context.Canceled)
 	finish = cmp.Or(finish, record.CopyModelCompanions(j.Dir))
-	j.settleModelBackup(err == nil && finish == nil, notify)
+	SettleModelBackup(j.Dir, err == nil && finish == nil, notify)
 	if errors.Is(err, trainer.ErrTrainingLost) { // the run cannot be resumed: its clients have finished
 		return nil, result, errors.New(err.Error() + "\n  its record is in " + j.Dir) // unwrapped, for exit status 1
 	}
@@ -119,12 +119,12 @@ func (j *Run) newResumeHook(code record.Revision, notify func(string)) func(vers
 	}
 }
 
-// settleModelBackup removes the backup of an extended run that has finished, and names that of any other.
-func (j *Run) settleModelBackup(hasFinished bool, notify func(string)) {
+// SettleModelBackup removes the backup of an extended run that has finished, and names that of any other.
+func SettleModelBackup(dir string, hasFinished bool, notify func(string)) {
 	if hasFinished {
-		os.Remove(filepath.Join(j.Dir, record.ModelBackupFile)) //nolint:errcheck // most runs have none
-	} else if PathExists(j.Dir, record.ModelBackupFile) {
-		notify("the model with which the run had finished is kept as " + filepath.Join(j.Dir, record.ModelBackupFile))
+		os.Remove(filepath.Join(dir, record.ModelBackupFile)) //nolint:errcheck // most runs have none
+	} else if PathExists(dir, record.ModelBackupFile) {
+		notify("the model with which the run had finished is kept as " + filepath.Join(dir, record.ModelBackupFile))
 	}
 }
 
