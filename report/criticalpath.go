@@ -21,8 +21,8 @@ var phaseLegends = map[causes.Phase]legendEntry{
 	causes.Compute:    {"clients were computing", "", 0},
 	causes.Upload:     {"clients were uploading updates", "", 1},
 	causes.Window:     {"updates had arrived, but the next version was not due yet", "", 4},
-	causes.Leader:     {"the cluster had no leader", "", 3},
-	causes.Process:    {"a client's core or trainer process was busy with another round", "", 2},
+	causes.Leader:     {"no update arrived around a change of leader, or a restart", "", 3},
+	causes.Process:    {"a client's core or trainer process was busy with another round, or starting", "", 2},
 	causes.Evaluation: {"a client's trainer process was evaluating", "", 3},
 	causes.Function:   {"the aggregation or selection function was running", "", 4},
 }
@@ -86,8 +86,8 @@ var waitNames = map[string]string{
 	causes.Upload.String():     "uploads",
 	causes.Download.String():   "downloads",
 	causes.Log.String():        "the coordinator's raft log",
-	causes.Leader.String():     "leader elections",
-	causes.Process.String():    "a process or core that clients share (--workers, problem.processes)",
+	causes.Leader.String():     "leader elections, or rounds that were open during one",
+	causes.Process.String():    "a process or core that clients share (--workers, problem.processes), or that was starting",
 	causes.Evaluation.String(): "evaluations in the trainer's process (evaluate.every)",
 	causes.Function.String():   "the aggregation or selection function",
 }

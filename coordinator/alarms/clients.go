@@ -109,7 +109,7 @@ func (a *Board) RecordRoundResult(id uint32, seq uint64, why string, succeeded b
 	defer a.mu.Unlock()
 	if why != "" || succeeded {
 		a.setAlarmLocked(alarmKey{web.FailingClient, id}, why != "",
-			"client %d failed in round %d: %s; it is excluded from the run after %d consecutive failures", id, seq, why, client.MostFailed)
+			"client %d failed in round %d: %s; %d consecutive failures would exclude it from the run", id, seq, why, client.MostFailed)
 	}
 }
 

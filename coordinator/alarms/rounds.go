@@ -6,7 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"weir/config"
 	"weir/coordinator/web"
+	"weir/problem/program"
 	"weir/protocol"
 	"weir/report/chart"
 )
@@ -152,15 +154,18 @@ type OpenRound struct {
 
 // describeDelay says what an overdue round is doing, and what to do about it. The round's time may have
 // passed in an outage, so a cause needs the worker's own measurement of at least half of it.
-func (o *OpenRound) describeDelay(elapsed time.Duration, hasTrainer bool) (text, next string) {
+func (o *OpenRound) describeDelay(elapsed time.Duration, cfg *config.Config) (text, next string) {
 	training, download := elapsed, elapsed
 	if d := o.Delays; d != nil {
 		training, download = time.Duration(d.TrainingSeconds)*time.Second, time.Duration(d.DownloadSeconds)*time.Second
 	}
+	trainer, hasTrainer := cfg.Problem.Config.(program.Config)
 	duration := elapsed.Round(time.Second).String()
 	switch {
 	case !o.Works && download >= elapsed/2:
 		return "has been waiting for the model for " + duration, "check the network link of " + o.Worker
+	case o.Works && training >= elapsed/2 && trainer.Timeout > 0:
+		return "has been training for " + duration, "that includes any restarts after problem.timeout; see its trainer's log"
 	case o.Works && training >= elapsed/2 && hasTrainer:
 		return "has been training for " + duration,
 			"if its trainer hangs, kill that process to restart the round; problem.timeout does this automatically"
@@ -200,7 +205,7 @@ func (a *Board) CheckOpenRound(o OpenRound, now time.Duration) {
 	}
 	r.wasOverdue = true
 	who := fmt.Sprintf("client %d on %s", o.Client, o.Worker)
-	text, next := o.describeDelay(elapsed, a.cfg.Uses("problem.timeout"))
+	text, next := o.describeDelay(elapsed, a.cfg)
 	text = who + " " + text
 	switch {
 	case r.completedRounds > 0:
@@ -212,7 +217,11 @@ func (a *Board) CheckOpenRound(o OpenRound, now time.Duration) {
 	}
 	delete(a.blockingClients, o.Client)
 	if o.Waiting > 0 && now-a.lastCommitTime >= limit && !o.isRetried() { // the run is stalled; retries end by themselves
-		text += fmt.Sprintf("; %d other clients are waiting for it", o.Waiting)
+		if o.Waiting == 1 {
+			text += "; 1 other client is waiting for it"
+		} else {
+			text += fmt.Sprintf("; %d other clients are waiting for it", o.Waiting)
+		}
 		a.blockingClients[o.Client] = who
 	}
 	if a.setAlarmLocked(key, o.DiskError == "", "%s: %s", text, next); o.DiskError == "" {
