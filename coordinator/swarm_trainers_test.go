@@ -39,7 +39,7 @@ type trainerProcess struct {
 	faults       *trainerFaults
 	extraSamples [6]int
 	hasTrained   [6]atomic.Bool
-	hasEvaluated atomic.Bool
+	evaluations  atomic.Int64
 }
 
 func (f *trainerFaults) startProcess() *trainerProcess {
@@ -75,8 +75,9 @@ func (p *trainerProcess) strikeRound(ctx context.Context, client int) (err error
 	return err
 }
 
+// strikeEvaluation spares the first evaluation, of up to two clients: a program that has never worked fails at once.
 func (p *trainerProcess) strikeEvaluation() error {
-	if p != nil && p.hasEvaluated.Swap(true) && p.faults.isFailing.Load() {
+	if p != nil && p.evaluations.Add(1) > 2 && p.faults.isFailing.Load() {
 		return &problem.Failure{What: shortError, Err: errors.New(shortError)}
 	}
 	return nil
