@@ -15,7 +15,8 @@ func TestAnExtensionKeepsTheFinalModel(t *testing.T) {
 	dir := t.TempDir()
 	model := filepath.Join(dir, "model.safetensors")
 	for _, reason := range []string{"versions", "error"} {
-		c := Cluster{Dir: dir, Config: config.Default(), Finished: true}
+		var c Cluster
+		c.Dir, c.Config, c.Finished = dir, config.Default(), true
 		err := errors.Join(os.RemoveAll(model), os.WriteFile(model, []byte(reason), 0o666),
 			os.WriteFile(filepath.Join(dir, "summary.json"), []byte(`{"stopped_by": "`+reason+`"}`), 0o666), c.ApplyStopConditions())
 		if kept, _ := os.ReadFile(filepath.Join(dir, record.ModelBackupFile)); err != nil || string(kept) != "versions" {
