@@ -92,7 +92,9 @@ func (s *swarmLab) checkClientConservation(r *record.Loaded, site string, client
 		return err
 	}
 	for i, call := range s.returned.calls {
-		isSaved := slices.ContainsFunc(s.returned.calls[i+1:], func(c trainerCall) bool { return c.client == call.client && c.process == call.process })
+		isSaved := slices.ContainsFunc(s.returned.calls[i+1:], func(c trainerCall) bool {
+			return c.client == call.client && c.process == call.process
+		})
 		for at, value := range call.delta[:len(unsent)-2] {
 			if value == 0 || call.client != int(client) {
 				continue

@@ -9,7 +9,8 @@ import (
 
 func TestOnlyACostlyIncidentIsNamed(t *testing.T) {
 	hang := []record.Event{
-		{Time: 30, Kind: record.AlarmRaised, Machine: "a", Text: "hangs"}, {Time: 70, Kind: record.AlarmCleared, Machine: "a", Text: "hangs"},
+		{Time: 30, Kind: record.AlarmRaised, Machine: "a", Text: "hangs"},
+		{Time: 70, Kind: record.AlarmCleared, Machine: "a", Text: "hangs"},
 	}
 	lost := []record.Event{{Time: 20.9, Kind: record.WorkerLost, Machine: "a"}}
 	for name, c := range map[string]struct {

@@ -90,7 +90,8 @@ type taskRunner[T vec.Float] struct {
 func (r *taskRunner[T]) newJob(result protocol.Result) *taskJob[T] {
 	return &taskJob[T]{
 		cfg: r.cfg, trainerLog: r.trainerLog, problem: r.problem, vectors: r.models.vectors, reader: r.downloader.reader,
-		stateStore: r.stateStore, retrier: &r.retrier, leaderHeartbeatAtStart: r.leader.heartbeat, subjects: r.leader.subjects, result: result,
+		stateStore: r.stateStore, retrier: &r.retrier, leaderHeartbeatAtStart: r.leader.heartbeat,
+		subjects: r.leader.subjects, result: result,
 	}
 }
 
