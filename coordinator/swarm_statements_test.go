@@ -45,7 +45,7 @@ func (s *swarmLab) explainsIncident(e record.Event, summary *record.Summary) boo
 		"cannot write to its disk": p.hasFaultAt(e.Machine, "break disk"),
 		"has been training for":    p.hasFaultAt(e.Machine, "hang trainer", "freeze worker"),
 		"waiting for the model":    harmsLinks,
-		"has not delivered":        harmsLinks || p.harmsWorkers(),
+		"has not delivered":        harmsLinks || p.harmsWorkers() || p.hasFaultAt(e.Machine, "break disk"),
 		"retrying after errors":    hasErrors,
 		"failed in round":          hasErrors || w.Diverged || w.Broken > 0 || summary.StoppedBy == "diverged",
 		"refused as too large":     summary.Updates.Refused > 0,
