@@ -157,7 +157,9 @@ func (s *swarmLab) newWorkerFunc() func(context.Context, worker.Config) error {
 		}
 		switch p := opened.(type) {
 		case openWards:
-			p.Process = s.trainers.startProcess()
+			if p.Process = s.trainers.startProcess(); p.Process.extraSamples != [6]int{} {
+				c.Conn = resizedConn{c.Conn, p.Process}
+			}
 			return worker.Serve[float32](ctx, c, p)
 		case problem.Problem[float64]:
 			return worker.Serve(ctx, c, p)

@@ -13,6 +13,8 @@ import (
 
 	"weir/coordinator/web"
 	"weir/problem"
+	"weir/protocol"
+	"weir/transport"
 )
 
 // The faults of this file strike a worker's trainer, disk or machine in the middle of a round.
@@ -48,6 +50,23 @@ func (f *trainerFaults) startProcess() *trainerProcess {
 		p.extraSamples[client] = int(f.extraSamples[client].Load())
 	}
 	return p
+}
+
+// resizedConn states a process's sizes in its heartbeats. A worker itself does so only for programs and tables.
+type resizedConn struct {
+	transport.Conn
+	process *trainerProcess
+}
+
+func (c resizedConn) Request(ctx context.Context, subject string, data []byte) ([]byte, error) {
+	if h := new(protocol.Hello); protocol.Decode(data, h) == nil && h.Worker != "" && h.Rules != 0 {
+		for i, m := range h.Clients {
+			h.Clients[i].Samples += uint64(c.process.extraSamples[m.Client])
+		}
+		h.OwnSizes = true
+		data = protocol.Encode(h)
+	}
+	return c.Conn.Request(ctx, subject, data)
 }
 
 func (f *trainerFaults) hasStruckSince(client int, since time.Time) bool {
@@ -91,9 +110,6 @@ func (p *swarmPlan) drawTrainerFaults(seed uint64) {
 		return
 	}
 	kind, target := pick(r, trainerFaultKinds...), r.IntN(4)
-	if kind == "resize worker" {
-		p.addIfValid("clients.own_data=true")
-	}
 	for range 2 {
 		f := swarmFault{Kind: kind, AfterMs: r.IntN(2000), ForMs: r.IntN(pick(r, 5000, 40000)), Target: target}
 		p.Faults = slices.Insert(p.Faults, 0, f)
@@ -132,9 +148,8 @@ func (s *swarmLab) injectTrainerFault(f swarmFault) error {
 	case "freeze worker":
 		return s.freezeWorker(site, f.ForMs)
 	case "resize worker":
-		if s.stop(site); s.cfg.Clients.OwnData {
-			faults.extraSamples[client].Add(700)
-		}
+		s.stop(site)
+		faults.extraSamples[client].Add(700)
 		return s.restart([]string{site}, f.ForMs/10)
 	}
 	return nil

@@ -62,9 +62,6 @@ type openWards struct {
 
 func (p openWards) Describe() *problem.Description {
 	samples := []int{100, 200, 300, 400, 500, 600}[:p.clients]
-	for client := 0; p.Process != nil && client < p.clients; client++ {
-		samples[client] += p.Process.extraSamples[client]
-	}
 	return &problem.Description{WantsFinalModel: p.Rounds > 0, Dim: p.Dim, Samples: samples, Tensors: []problem.Tensor{
 		{Name: "w", Shape: []int{p.Dim - 2}},
 		{Name: "statistics", Shape: []int{2}, At: p.Dim - 2, Role: problem.Mean},
@@ -110,8 +107,8 @@ func (p openWards) Work(ctx context.Context, r problem.Round, x, delta []float32
 	}
 	if p.Returned != nil {
 		p.Process.hasTrained[r.Client].Store(true)
-		id := roundID{r.Client, r.Number, r.Version}
-		p.Returned.addCall(trainerCall{roundID: id, process: p.Process, samples: p.Describe().Samples[r.Client], delta: delta}, p.Marks)
+		id, samples := roundID{r.Client, r.Number, r.Version}, p.Describe().Samples[r.Client]+p.Process.extraSamples[r.Client]
+		p.Returned.addCall(trainerCall{roundID: id, process: p.Process, samples: samples, delta: delta}, p.Marks)
 	}
 	report := problem.Report{Loss: 12345.678, Steps: 1, Samples: 1}
 	if p.Rounds > 0 { // only the scripts of odd clients know their last step
