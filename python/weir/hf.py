@@ -225,6 +225,12 @@ class Callback(transformers.TrainerCallback):
         """
         if self._run._is_standalone:
             return
+        if self._progress and self._progress.lacks_steps() and not self._run._ending.is_over:
+            warn(
+                f"the trainer has ended at step {state.global_step} of {state.max_steps}, since it "
+                "has counted steps that weir had to repeat: with keep, pass no "
+                "resume_from_checkpoint"
+            )
         is_unloaded = vars(self._trainer).pop("_load_best_model", None) is not None
         is_last_stage = self._run._ending.is_over or self._should_finish()
         has_best = args.load_best_model_at_end and state.best_model_checkpoint
@@ -327,6 +333,27 @@ class _Progress:
             return collect(trainer, self._rest_of_epoch(), count, *more, **named)
 
         trainer.get_batch_samples = get_batch_samples
+        self._owed_epochs = 0
+        if hasattr(trainer, "_run_epoch"):
+            trainer._run_epoch = self._run_epoch
+
+    def _run_epoch(self, *args: Any, epoch: int, **named: Any) -> None:
+        """Runs an epoch, and after the last one those that a return to an earlier step needs.
+
+        The trainer fixes its epochs by its own checkpoint, which can be newer than the kept state.
+        """
+        trainer = self._trainer
+        while True:
+            type(trainer)._run_epoch(trainer, *args, epoch=epoch, **named)
+            epoch += 1
+            if epoch < trainer.state.num_train_epochs or not self.lacks_steps():
+                return
+            self._owed_epochs -= 1
+            trainer.callback_handler.on_epoch_begin(trainer.args, trainer.state, trainer.control)
+
+    def lacks_steps(self) -> bool:
+        """Returns whether the trainer has gone back to an earlier step, and has not finished."""
+        return self._owed_epochs > 0 and not self._trainer.control.should_training_stop
 
     def _rest_of_epoch(self) -> Iterator[Any]:
         yield next(self._batches)
@@ -344,8 +371,11 @@ class _Progress:
         return {"step": self._trainer.state.global_step, "batches": self._batches.state_dict()}
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
+        step, epoch = self._trainer.state.global_step, self._batches.epoch
         self._trainer.state.global_step = self._trainer._globalstep_last_logged = state["step"]
         self._batches.load_state_dict(state["batches"])
+        if state["step"] < step:
+            self._owed_epochs += epoch - self._batches.epoch + 1
 
 
 def _require_data_parallelism(args: Any) -> None:
