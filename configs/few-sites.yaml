@@ -26,8 +26,9 @@ local: {lr: 0.05, batch: 32, steps: 10, shorten_slow_rounds: true}
 
 # The sections from here on are the same for every model, and for rounds of any length.
 
-# HeteRo-Select decides who trains next, if clients.concurrency is below clients.count.
-selection: {kind: heteroselect}
+# HeteRo-Select decides who trains next, if clients.concurrency is below clients.count. Its diversity term would cost
+# each worker a copy of the model.
+selection: {kind: heteroselect, weights: {diversity: 0}}
 
 # EControl: a site sends 30% of the coordinates in two bits, and feeds the error back. Versions are compressed too.
 compress:

@@ -57,7 +57,9 @@ type memoryVersions[T vec.Float] struct {
 }
 
 func (s *memoryVersions[T]) reset(model *ledger.Model[T], newest uint64) {
-	s.deltas.reset(model.Dense(), newest+1)
+	// Deltas beyond the size of an encoded version are never served. The ring also counts its buffers' unused ends.
+	whole := model.VersionCodec().CountWholeBytes()
+	s.deltas.reset(min(model.Dense(), whole+whole/8), newest+1)
 }
 
 func (s *memoryVersions[T]) addDelta(model *ledger.Model[T], newest uint64) error {
@@ -109,7 +111,7 @@ func (s *memoryVersions[T]) openModel(version uint64) *cachedDownload {
 	return s.source.cache.addLocked(protocol.Part{Version: version, Whole: true}, frames)
 }
 
-// deltaRing keeps the encoded deltas of the newest versions, up to the size of one model. It reuses
+// deltaRing keeps the encoded deltas of the newest versions, up to the size of one version. It reuses
 // the buffer of an evicted delta, because allocating costs more than encoding.
 type deltaRing struct {
 	maxBytes           int
