@@ -113,6 +113,7 @@ func drawPlan(seed uint64) swarmPlan {
 	}
 	p.drawConfig(r)
 	p.drawOracleConfig(seed)
+	p.drawCrowd(seed)
 	p.Lossy, p.Extends = oneIn(3), oneIn(5)
 	p.Exits = oneIn(6) && !p.Extends && p.Typo == ""
 	for range r.IntN(4) {
@@ -168,6 +169,19 @@ func (p *swarmPlan) drawConfig(r *rand.Rand) {
 			"select": {"selection.kind=logged"}, "combine": {aggregationProgram}, "evaluate": pick(r, nil, []string{"evaluate.by=node"}),
 		}[p.Typo]...)
 	}
+}
+
+// drawCrowd gives a few plans 32 workers, whose rounds end together, and whose updates exceed the leader's budget
+// for uploads. It has a random stream of its own, so that the other seeds keep their plans.
+func (p *swarmPlan) drawCrowd(seed uint64) {
+	r := rand.New(rand.NewPCG(seed, 105))
+	if r.IntN(100) != 0 {
+		return
+	}
+	p.Sets, p.WrongGroups, p.Typo, p.TypoVersion, p.Records = p.Sets[:len(swarmBase)+1], false, "", 0, false
+	p.Sets[0], p.StartGapMs = "problem={kind: none, dim: 140000}", p.StartGapMs/16
+	p.Sets = append(p.Sets, "clients={count: 64, concurrency: 64, speed: {kind: fixed, median: 3s}}", "stop.versions=3",
+		pick(r, "aggregate.kind=fedavg", "aggregate={kind: fedbuff, size: 48}"))
 }
 
 func (p *swarmPlan) drawFault(r *rand.Rand, kinds ...string) {
