@@ -26,6 +26,7 @@ import (
 	"weir/problem/waterfill"
 	"weir/record"
 	"weir/report"
+	"weir/report/causes"
 	"weir/report/chart"
 )
 
@@ -165,6 +166,9 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 	}
 	if c, err := report.Compare([]*record.Loaded{l}, nil); err == nil && c.Runs[0].DescribeBottleneck() != "" {
 		fmt.Fprintf(out, "  %-19s %s\n", "waited", c.Runs[0].DescribeBottleneck())
+		if remedy := adviseDownloads(j.Config, c.Runs[0].Waits); remedy != "" {
+			fmt.Fprintf(out, "  %-19s %s\n", "", remedy)
+		}
 		if command := formatPredictCommand(j, l); command != "" {
 			fmt.Fprintf(out, "  %-19s %s\n", "what would help", command)
 		}
@@ -192,6 +196,15 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 		fmt.Fprintln(out, "next: "+cmp.Or(next, suggestFlowerNextCommand(j), suggestNextCommand(j)))
 	}
 	return nil
+}
+
+// adviseDownloads names a setting that shrinks the downloads of a run that has mostly waited for them, or returns "".
+func adviseDownloads(cfg config.Config, waits *causes.Shares) string {
+	const set = "compress.down.format=int8"
+	if waits.Phases[causes.Download] <= 0.5 || !cfg.Compress.Down.IsLossless() || !cfg.Accepts(set) {
+		return ""
+	}
+	return "versions are sent uncompressed: try --set " + set
 }
 
 // formatPredictCommand returns the commands that simulate changes on a run's recorded times, or "" if
