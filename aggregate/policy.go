@@ -85,7 +85,7 @@ type Config struct {
 
 	Separation int `yaml:"separation" range:"[0,10000000]" unit:"versions" doc:"minimum separation: the least difference between the numbers of two versions with updates of the same client; 0 and 1 are no limit"`
 
-	Secure bool `yaml:"secure" before:"false" doc:"secure aggregation: sites mask their updates, so that the servers see only the sum of each group that the sites have pinned in site.yaml; needs a service"`
+	Secure bool `yaml:"secure" before:"false" doc:"secure aggregation (experimental): sites mask their updates, so that the servers see only the sum of each group that the sites have pinned in site.yaml; needs a service"`
 	Groups int  `yaml:"groups" before:"1" range:"[0,100000]" doc:"number of groups that the sites form for secure aggregation; each sends one update in a round; the default policy is fedavg for one group, and fedbuff for several"`
 }
 

@@ -25,11 +25,11 @@ import (
 )
 
 type launchCmd struct {
-	Kubernetes launchKubernetesCmd `cmd:"" help:"Write the manifests of a run."`
+	Kubernetes launchKubernetesCmd `cmd:"" help:"Write the manifests of a run (experimental)."`
 	Slurm      launchSlurmCmd      `cmd:"" help:"Write one Slurm job for the nodes and workers of a run."`
 	SSH        launchSSHCmd        `cmd:"" name:"ssh" help:"Write the launch of a run on machines that ssh reaches."`
-	Sweep      launchSweepCmd      `cmd:"" help:"Write the Kubernetes manifests of a sweep."`
-	Site       launchSiteCmd       `cmd:"" help:"Write the Kubernetes manifests of a service's site."`
+	Sweep      launchSweepCmd      `cmd:"" help:"Write the Kubernetes manifests of a sweep (experimental)."`
+	Site       launchSiteCmd       `cmd:"" help:"Write the Kubernetes manifests of a service's site (experimental)."`
 
 	Start  launchStartCmd  `cmd:"" help:"Check and submit a launch, or continue it."`
 	Wait   launchWaitCmd   `cmd:"" help:"Wait for a launch and fetch its results; fails if the run fails."`

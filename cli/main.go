@@ -92,7 +92,7 @@ type commands struct {
 var commandGroups = []kong.Group{
 	{Key: "runs", Title: "Simulate and compare:"},
 	{Key: "cluster", Title: "Run and watch a cluster:"},
-	{Key: "queue", Title: "Queue runs:"},
+	{Key: "queue", Title: "Queue runs (experimental):"},
 	{Key: "machines", Title: "Run it on several machines:"},
 	{Key: "predict", Title: "Choose a policy for your machines:"},
 	{Key: "more", Title: "More:"},
@@ -115,7 +115,7 @@ func newParser(term console.Terminal, overrides ...kong.Option) *kong.Kong {
 	options := []kong.Option{
 		kong.Name("weir"),
 		kong.Description("Asynchronous and federated training, simulated or on a cluster.\n\n" +
-			"Start with:\n  weir sim quickstart   # or, in a clone: weir sim configs/quickstart.yaml"),
+			"Start with:\n  weir sim few-sites   # five sites, on generated data\n  weir init --script   # a training script for four machines"),
 		kong.Writers(term.Out, term.Err),
 		kong.Vars{"version": versionString()},
 		kong.ExplicitGroups(commandGroups),

@@ -19,7 +19,7 @@ import (
 )
 
 type simCmd struct {
-	Config string   `arg:"" optional:"" builtin:"" help:"The config of the run, a YAML file; the folder of a Flower app; or a built-in name, such as quickstart."`
+	Config string   `arg:"" optional:"" builtin:"" help:"The config of the run, a YAML file; the folder of a Flower app (experimental); or a built-in name, such as quickstart."`
 	Set    []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key, such as stop.versions=10. May be repeated."`
 	Out    string   `placeholder:"DIR" help:"Folder for the run (default: runs/NAME-N, with the next free N)."`
 	dataFlag

@@ -30,7 +30,7 @@ import (
 )
 
 type upCmd struct {
-	Config string   `arg:"" optional:"" builtin:"" help:"The config of the run, a YAML file, or the folder of a Flower app."`
+	Config string   `arg:"" optional:"" builtin:"" help:"The config of the run, a YAML file, or the folder of a Flower app (experimental)."`
 	Set    []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key, such as stop.versions=10. May be repeated."`
 	Out    string   `placeholder:"DIR" help:"Folder for the run (default: runs/NAME-N, with the next free N)."`
 	dataFlag
