@@ -18,8 +18,8 @@ func (k Key) buildExample(all []Key) string {
 	}
 	for _, other := range all { // include the section's required keys, which have no usable default
 		d := other.schemaEntry
-		sameKind := d.Chooser == "" || len(k.Of) > 0 && slices.Contains(d.Kinds, k.Of[0])
-		if d.Example != "" && len(other.Excludes) == 0 && parentKey(d.Name) == parentKey(k.Name) && sameKind {
+		belongs := parentKey(d.Name) == "stop.target" || len(k.Of) > 0 && slices.Contains(d.Kinds, k.Of[0])
+		if d.Example != "" && len(other.Excludes) == 0 && parentKey(d.Name) == parentKey(k.Name) && belongs {
 			add(d.Name, d.Example)
 		}
 	}
