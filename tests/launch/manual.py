@@ -1,12 +1,14 @@
 """Follows docs/launch.md with a wheel and the PyTorch project of weir init, and cuts a machine.
 
-    python tests/launch/manual.py [ssh] [slurm] [kubernetes]
+    python tests/launch/manual.py [ssh] [slurm] [kubernetes] [readme]
 
 It needs root, the labs' programs, and a Python with PyTorch, build and hatchling. It starts and
 removes its labs. The trainer gets four more lines, with which it reads a secret and saves a file.
+The argument readme runs the launches of the README, with both starter scripts, and of the tutorial.
 """
 
 import json
+import math
 import re
 import shlex
 import subprocess
@@ -54,15 +56,18 @@ def install_wheel(folder: Path) -> Path:
     return venv
 
 
+def share_environment(shell: Shell, venv: Path) -> None:
+    shell.variables = {"PATH": f"{venv}/bin:{SYSTEM_PATH}", "HF_TOKEN": TOKEN}
+    for home in shell.lab.glob("home/n*"):
+        (home / "venv").symlink_to(venv)
+
+
 def prepare_project(backend: str, shell: Shell, venv: Path) -> None:
     shell.folder /= "project"
     (shell.folder / "outputs").mkdir(parents=True)
-    shell.variables = {"PATH": f"{venv}/bin:{SYSTEM_PATH}", "HF_TOKEN": TOKEN}
     shell.run("weir init")
     trainer, last = shell.folder / "train.py", "        return weir.TrainResult("
     trainer.write_text(trainer.read_text().replace(last, OWN_LINES + last))
-    for home in shell.lab.glob("home/n*"):
-        (home / "venv").symlink_to(venv)
     if backend == "kubernetes":
         load_image(shell, venv / "bin/weir", next(venv.glob("lib/*/site-packages/weir")))
         shell.run(SHARED_CLUSTER)
@@ -121,17 +126,37 @@ def follow_page(backend: str, shell: Shell) -> str:
     return f"cut at version {version} of {last}, accuracy {accuracy}, {len(saved)} files"
 
 
+def follow_readme(shell: Shell) -> str:
+    pages = {"": "docs/tutorial.md", "--script": "README.md", "--transformers": "README.md"}
+    home, results = shell.folder, []
+    for flag, page in pages.items():
+        shell.folder = home / f"project{flag}"
+        shell.folder.mkdir()
+        block = re.findall("```sh\n(weir launch [^`]*)", (REPOSITORY / page).read_text())[0]
+        shell.run(f"weir init {flag}\n{block}", says="has ended")
+        (summary,) = (json.loads(f.read_text()) for f in shell.folder.glob("runs/*/summary.json"))
+        assert summary["stopped_by"] == ("steps" if flag else "time"), summary["stopped_by"]
+        loss = summary["metrics"]["loss" if flag else "test_loss"]["final"]
+        assert loss < math.log(10), f"{loss} is no better than a guess among ten classes"
+        results.append(f"init {flag}: loss {loss:.3f}")
+    return ", ".join(results)
+
+
 def main() -> None:
-    backends = sys.argv[1:] or list(HEADINGS)
-    if not set(backends) <= set(HEADINGS):
+    backends = sys.argv[1:] or [*HEADINGS, "readme"]
+    if not set(backends) <= {*HEADINGS, "readme"}:
         sys.exit(__doc__)
     with make_work_folder() as folder:
         venv = install_wheel(folder)
         for backend in backends:
             began = time.monotonic()
             with open_lab(backend, folder / backend) as shell:
-                prepare_project(backend, shell, venv)
-                result = follow_page(backend, shell)
+                share_environment(shell, venv)
+                if backend == "readme":
+                    result = follow_readme(shell)
+                else:
+                    prepare_project(backend, shell, venv)
+                    result = follow_page(backend, shell)
             print(f"ok {backend} {time.monotonic() - began:.0f}s: {result}", flush=True)
 
 
