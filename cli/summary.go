@@ -200,11 +200,10 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 
 // adviseDownloads names a setting that shrinks the downloads of a run that has mostly waited for them, or returns "".
 func adviseDownloads(cfg config.Config, waits *causes.Shares) string {
-	const set = "compress.down.format=int8"
-	if waits.Phases[causes.Download] <= 0.5 || !cfg.Compress.Down.IsLossless() || !cfg.Accepts(set) {
+	if waits.Phases[causes.Download] <= 0.5 || !cfg.Compress.Down.IsLossless() || !cfg.Accepts("compress.down.format=int8") {
 		return ""
 	}
-	return "versions are sent uncompressed: try --set " + set
+	return "versions are sent uncompressed: compress.down.format makes them smaller, by rounding the model"
 }
 
 // formatPredictCommand returns the commands that simulate changes on a run's recorded times, or "" if
