@@ -257,7 +257,7 @@ func (w *worker[T]) saveClients() error {
 			w.finishJob(t) //nolint:errcheck // the error of a cancelled round does not matter
 		}
 	}
-	errs := []error{w.stateStore.saveFinalStates()}
+	var errs []error
 	for _, c := range w.clients {
 		if !c.hasUnsavedState || c.feedbackMemoryInvalid || c.isEncodingUpdate || c.Memory == nil {
 			continue
@@ -267,7 +267,8 @@ func (w *worker[T]) saveClients() error {
 			errs = append(errs, fmt.Errorf("client %d: writing its state file: %w", c.id, err))
 		}
 	}
-	return errors.Join(errs...)
+	// The final states come last: a launch takes a newer state file for a round after the run's end.
+	return errors.Join(append(errs, w.stateStore.saveFinalStates())...)
 }
 
 // clientStates returns the current states of the clients that have one. A state is replaced and
