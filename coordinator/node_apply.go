@@ -74,6 +74,11 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 		}
 		n.signalGenesisLocked()
 	}
+	if e.Kind == replica.ResumeEntry {
+		if err := n.saveResumedConfigLocked(); err != nil {
+			return err
+		}
+	}
 	if e.Kind == replica.AdmissionEntry && e.Decision != nil {
 		n.counters.countVerdict(e.Decision)
 	}
@@ -151,6 +156,9 @@ func (n *node[T]) finishRunLocked() error {
 	defer n.finishOnce.Do(func() { close(n.runFinished) })
 	if n.runRecord == nil {
 		return nil
+	}
+	if err := n.saveResumedConfigLocked(); err != nil { // a snapshot may have brought the resume
+		return err
 	}
 	summary := n.state.SummaryWithSites(n.cfg.Workers)
 	summary.Warnings = append(summary.Warnings, n.modelCopier.listWarningsLocked()...)

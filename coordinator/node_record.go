@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -26,6 +27,15 @@ func (n *node[T]) openRecord() (*record.Run, error) {
 		}
 	}
 	return record.Reopen(dir)
+}
+
+// saveResumedConfigLocked gives the record this node's stop conditions and learning rates, once the log has them.
+func (n *node[T]) saveResumedConfigLocked() error {
+	if !n.cfg.Resume || n.runRecord == nil || !bytes.Equal(n.state.Genesis.Config, n.cfg.Run.Shared()) {
+		return nil
+	}
+	n.runRecord.Config = n.cfg.Run.Written()
+	return atomicfile.WriteBytes(filepath.Join(n.runRecord.Dir, record.ConfigFile), n.runRecord.Config)
 }
 
 // replaySink is the sink of a node that applies its log from the first entry, and so writes every

@@ -224,7 +224,8 @@ class Sequence(ABC):
 
     def deliver(self) -> None:
         self.finish_waiter(0)
-        self.weir("wait", says="has ended")
+        said = self.weir("wait", says="has ended")
+        assert "missed the end" not in said or "stop_without_a_machine" in self.history, said
         self.check_rounds()
         self.shell.run(f"grep -rl {TOKEN} {self.launch}", fails=True)
         results = self.find_results()
@@ -232,7 +233,10 @@ class Sequence(ABC):
         fetched = set(read_rounds(results.glob("files/*/rounds-*")))
         assert fetched - self.given_up == self.seen, "files are lost"
         assert json.loads((results / "summary.json").read_text())["versions"] >= self.version
-        assert "earlier rate" not in (results / "summary.json").read_text()
+        late = re.findall(".*earlier rate.*", (results / "summary.json").read_text())
+        assert not late, late
+        if "steer" in self.history:
+            assert f"from {self.lowered_from}" in (results / "config.yaml").read_text()
         assert (results / "model.safetensors").stat().st_size > 0
         assert len(list(results.glob("clients/*.state"))) == CLIENTS, "states are lost"
         revisions = json.loads((results / "code.json").read_text())["revisions"]

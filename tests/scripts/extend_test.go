@@ -60,8 +60,11 @@ func TestALaunchWithALoweredRateEqualsALoopByHand_Long(t *testing.T) {
 	b.run(t, "launch", "wait", "launches/run")
 	b.run(t, "launch", "delete", "launches/run")
 	want := computeDiLoCo(0.05, 0.05, 0.05, 0.05, 0.01, 0.01, 0.01, 0.01, 0.01)
-	if got := readParameters(t, filepath.Join(b.dir, "runs/run-1"))[0]; math.Abs(got-want) > 1e-12 {
-		t.Errorf("the model is %g, and %g by hand", got, want)
+	b.run(t, "sim", "runs/run-1/config.yaml", "--set", "problem.file=bowls.json", "--out", "repeated")
+	for _, run := range []string{"runs/run-1", "repeated"} {
+		if got := readParameters(t, filepath.Join(b.dir, run))[0]; math.Abs(got-want) > 1e-12 {
+			t.Errorf("%s: the model is %g, and %g by hand", run, got, want)
+		}
 	}
 }
 
