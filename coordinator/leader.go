@@ -123,6 +123,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 			return err
 		}
 	}
+	l.observer.hasResumedRun = needsResume
 	l.subjects = n.subjects.WithRun(n.runID())
 	l.withLockedState(func(s *replica.State[T]) {
 		if l.restoreExclusionsLocked(s); s.Ledger.Started() {

@@ -40,6 +40,7 @@ type machineObserver[T vec.Float] struct {
 	isFinished      bool                              // the log takes no further observations
 	hostByClient    map[uint32]string
 	lastWorkers     map[string]*workerSession // the workers at the last check; nil before the first
+	hasResumedRun   bool                      // the workers of the log have exited, and their successors may be slow to start
 	lastCheck       time.Duration             // by the lease clock
 	nodeLosses      *nodeLossTracker          // nil before the first check
 	nodes           []record.Node             // the newest measurements
@@ -109,7 +110,7 @@ func (o *machineObserver[T]) collectMembershipEvents() (events []record.Event) {
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		switch old, current := before[name], o.sessions.workers[name]; {
 		case current != nil && current.process == old.process:
-		case current != nil && old.isRestored: // the process ended under an earlier leader, perhaps as planned
+		case old.isRestored && (current != nil || o.hasResumedRun): // the process ended under an earlier leader, perhaps as planned
 		case old.leftGracefully:
 			events = append(events, record.Event{Kind: record.WorkerLeft, Machine: name})
 		default:

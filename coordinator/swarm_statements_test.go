@@ -39,7 +39,7 @@ func (s *swarmLab) explainsIncident(e record.Event, summary *record.Summary) boo
 	for phrase, isExplained := range map[string]bool{
 		record.LeaderElected:       harmsNodes,
 		record.NodeLost:            harmsNodes,
-		record.WorkerLost:          p.harmsWorkers() || dropsHeartbeats || s.resumes.Load() && p.StartGapMs > 1000,
+		record.WorkerLost:          p.harmsWorkers() || dropsHeartbeats,
 		"elections within":         harmsNodes,
 		"behind, so the loss":      harmsNodes,
 		"cannot write to its disk": p.hasFaultAt(e.Machine, "break disk"),

@@ -28,7 +28,11 @@ func (a *Attendance) TakeNotices(s *web.Status, now time.Time) (notices []string
 	if a.workers == nil {
 		a.workers = map[string]workerAttendance{}
 	}
+	isComplete := hostsAllClients(s)
 	for _, w := range s.Workers {
+		if w.Gone && isComplete { // its clients have moved to other workers
+			continue
+		}
 		known := a.workers[w.ID]
 		if notice := known.recordStatus(w, s, now); notice != "" {
 			notices = append(notices, ReplaceUnprintable(notice))
@@ -36,6 +40,17 @@ func (a *Attendance) TakeNotices(s *web.Status, now time.Time) (notices []string
 		a.workers[w.ID] = known
 	}
 	return notices
+}
+
+func hostsAllClients(s *web.Status) bool {
+	clients, hosted := 0, 0
+	for _, count := range s.States {
+		clients += count
+	}
+	for _, w := range s.Workers {
+		hosted += len(w.Clients)
+	}
+	return hosted > 0 && hosted == clients
 }
 
 func (k *workerAttendance) recordStatus(w web.WorkerStatus, s *web.Status, now time.Time) (notice string) {

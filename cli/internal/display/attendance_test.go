@@ -32,3 +32,13 @@ func TestALostWorkerIsAnnouncedOnceAndSoIsItsReturn(t *testing.T) {
 		}
 	}
 }
+
+func TestAWorkerWhoseClientsHaveMovedIsNotMissed(t *testing.T) {
+	workers := []web.WorkerStatus{{ID: "kept", Clients: []uint32{0, 1}}, {ID: "removed", Gone: true}}
+	for absent := range 2 {
+		s := web.Status{Workers: workers, States: map[string]int{"working": 2, "absent": absent}}
+		if got := new(Attendance).TakeNotices(&s, time.Unix(1, 0)); len(got) != absent {
+			t.Errorf("%d absent clients: %q", absent, got)
+		}
+	}
+}
