@@ -48,7 +48,8 @@ train-thin-links.yaml the five methods for thin links. Existing files are never 
 In the folder of a Flower app, it writes only weir.yaml.
 
 With --script or --transformers it writes only train.py and train.yaml: an ordinary script with AdamW, warm-up and cosine decay,
-which also runs alone, and a config with one budget of steps and the methods of fine-tune.yaml.
+which also runs alone, and a config with one budget of steps and the methods of fine-tune.yaml. Beside your own train.py it
+writes only the config.
 
 Examples:
 
@@ -98,14 +99,19 @@ func (c *initCmd) writeScript(term console.Terminal) error {
 	if c.Transformers {
 		files["train.py"] = starterTransformersSource
 	}
+	written := filepath.Join(c.Dir, "train.py") + " and " + filepath.Join(c.Dir, "train.yaml")
+	if _, err := os.Lstat(filepath.Join(c.Dir, "train.py")); err == nil {
+		delete(files, "train.py")
+		written = filepath.Join(c.Dir, "train.yaml") + " for your train.py, which must call weir.join"
+	}
 	if err := writeNewFiles(c.Dir, files); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(term.Out, `wrote %s and %s
+	_, err = fmt.Fprintf(term.Out, `wrote %[5]s
 next: %[4]s %[1]s    alone
       %[3]s sim %[2]s    at four simulated sites
       %[3]s up %[2]s     on a cluster of processes
-`, filepath.Join(c.Dir, "train.py"), filepath.Join(c.Dir, "train.yaml"), flower.WeirCommand(self), flower.PythonCommand(self))
+`, filepath.Join(c.Dir, "train.py"), filepath.Join(c.Dir, "train.yaml"), flower.WeirCommand(self), flower.PythonCommand(self), written)
 	return err
 }
 

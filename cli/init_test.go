@@ -93,3 +93,15 @@ func TestInitFindsPython(t *testing.T) {
 		}
 	}
 }
+
+func TestInitKeepsTheUsersOwnScript(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "train.py"), "mine")
+	if err := (&initCmd{Dir: dir, Script: true}).Run(console.Terminal{Out: io.Discard}); err != nil {
+		t.Fatal(err)
+	}
+	script, _ := os.ReadFile(filepath.Join(dir, "train.py"))
+	if _, err := config.Load(filepath.Join(dir, "train.yaml"), nil); err != nil || string(script) != "mine" {
+		t.Errorf("the script is %q, and the config gives %v", script, err)
+	}
+}
