@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"weir/cli/console"
 	"weir/cli/internal/launch"
@@ -267,7 +269,12 @@ type launchLeadCmd struct {
 
 // Run moves the leadership, as weir nodes lead does.
 func (c *launchLeadCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.withBackend(term, func(_ *launch.Launch, b launch.Backend) error { return b.ControlRun(ctx, "lead", c.Node) })
+	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
+		if l.Nodes > 0 && !slices.Contains(l.Plan.Nodes, c.Node) {
+			return console.Usagef("%s has no node %q: choose one of %s", l.Name, c.Node, strings.Join(l.Plan.Nodes, ", "))
+		}
+		return b.ControlRun(ctx, "lead", c.Node)
+	})
 }
 
 type launchScaleCmd struct {

@@ -28,6 +28,9 @@ func (launchUpdateCmd) Help() string {
 	return `The run keeps its model, its clients' states, the files that its trainers have written, and its config except for --set. The
 results so far are fetched first, and code.json records the version after which the code changed.
 
+A script that calls weir.join has rates of its own. They are multiplied by the new local.lr over the run's first one, which is 0.05
+by default: local.lr=0.025 then halves them.
+
 Examples:
 
   weir launch update launches/train

@@ -34,6 +34,7 @@ func AppendLog(dir, id string, write func(w io.Writer, offset int64) error) erro
 const (
 	maxTrainerErrors     = 3
 	maxTrainerErrorBytes = 8 << 10
+	exitWaitPrefix       = "the run is over; waiting" // a notice of the trainer's logger that is no error
 	// MaxLogLineBytes limits what is read of a line.
 	MaxLogLineBytes = 1 << 20
 )
@@ -73,7 +74,8 @@ func findLastTrainerError(log io.Reader) string {
 	for lines.Buffer(nil, MaxLogLineBytes); lines.Scan(); {
 		if line := logline.Parse(lines.Text()); !line.Time.IsZero() {
 			columns := strings.SplitN(line.Text, "\t", 4) // time, level, logger, and the rest
-			if isInside = len(columns) == 4 && columns[2] == worker.TrainerLogName; isInside {
+			isInside = len(columns) == 4 && columns[2] == worker.TrainerLogName && !strings.HasPrefix(columns[3], exitWaitPrefix)
+			if isInside {
 				entry = columns[3]
 			}
 		} else if isInside && len(entry) < maxTrainerErrorBytes && !strings.Contains(entry, "\t{") { // the fields come last

@@ -8,7 +8,8 @@ import (
 )
 
 const testLog = "2026-01-01T00:00:00Z\twarn\ttrainer\tclient 1 failed\t{\"error\": \"ValueError\"}\n" +
-	"2026-01-01T00:00:01Z\tinfo\tthe run has stopped\n"
+	"2026-01-01T00:00:01Z\tinfo\tthe run has stopped\n" +
+	"2026-01-01T00:00:01Z\twarn\ttrainer\tthe run is over; waiting at most 10m0s\n"
 
 func TestTrainerErrorsAreShownOnce(t *testing.T) {
 	dir := t.TempDir()

@@ -211,7 +211,7 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 				"the run has ended; waiting up to a minute for "+words.ShortList(listIDs(in.selectProcesses(isAlive))))
 		}
 	case failure != nil && (isStuck || in.hasBrokenWorker()):
-		state.Stage, state.Why = launch.Failed, failure.Error()+resume
+		state.Stage, state.Why = launch.Failed, failure.Error()+resume+", or send corrected code with "+s.FormatCommand("update")
 	case isIdle && in.findInPhases(phaseStopped) != nil:
 		state.Stage, state.Why = launch.Failed, s.Name+" is paused: continue with "+s.FormatCommand("start")
 	case isStuck && in.findInPhases(phaseUnreachable) == nil || stuckTime > launch.MaxSilence:
