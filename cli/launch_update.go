@@ -45,14 +45,14 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 			return err
 		}
 		steering := runfolder.Steering(c.Set)
-		results, err := fetchBeforeUpdate(ctx, term, l, b)
+		results, minVersion, err := fetchBeforeUpdate(ctx, term, l, b)
 		if err != nil {
 			return err
 		}
 		if err := checkUpdatable(l, results, cfg, steering.ChangesStop()); err != nil {
 			return err
 		}
-		cfg, rateNotice, err := steering.LoadConfig(l.JoinPath(launch.SourceConfigFile), results)
+		cfg, rateNotice, err := steering.LoadConfigFrom(l.JoinPath(launch.SourceConfigFile), results, minVersion)
 		if err != nil {
 			return err
 		}
@@ -105,16 +105,23 @@ func (c *launchUpdateCmd) loadConfig(l *launch.Launch) (config.Config, error) {
 	return cfg, cfg.CheckResumedStop(before.Shared())
 }
 
-// fetchBeforeUpdate returns the folder with the results so far of a run that does not train.
-func fetchBeforeUpdate(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend) (string, error) {
+// fetchBeforeUpdate returns the folder with the results so far of a run that does not train. If its nodes still
+// run, it also returns the first version that they cannot reach.
+func fetchBeforeUpdate(
+	ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend,
+) (results string, minVersion uint64, err error) {
 	state, err := b.Observe(ctx)
 	if err != nil {
-		return "", err
+		return "", 0, err
 	}
 	if state.Stage == launch.Running {
-		return "", console.Usagef("%s is running: first use %s", l.Name, l.FormatCommand("pause"))
+		return "", 0, console.Usagef("%s is running: first use %s", l.Name, l.FormatCommand("pause"))
 	}
-	return new(launchFetchCmd).fetchResultsLocked(ctx, term, l, b, state.Stage)
+	if s := state.Status; s != nil && s.Stopped == "" { // their tables lag behind, and they may yet close the open window
+		minVersion = s.Version + 2
+	}
+	results, err = new(launchFetchCmd).fetchResultsLocked(ctx, term, l, b, state.Stage)
+	return results, minVersion, err
 }
 
 // checkUpdatable refuses a run that has ended for good, or that the stop conditions of cfg would end at once.

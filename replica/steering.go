@@ -22,9 +22,7 @@ func selectSteerable(c *config.Config) steerableSettings {
 func WarnOfLateRates[T vec.Float](r *Run[T], earlierConfig []byte) {
 	own, earlier := r.config.Local, config.Local{LRChanges: config.ReadRateChanges(earlierConfig)}
 	first, version := own.ListRateChanges().FindFirstDifference(own.LR, earlier.ListRateChanges()), r.Ledger.Version()
-	// Nodes that outlast their workers may close one more version, from which nobody has trained.
-	hasTrainedNewest := r.Ledger.Stopped() == "" && (r.Ledger.HasOpenRounds() || r.Ledger.Gathered() > 0)
-	if first < version || first == version && hasTrainedNewest {
+	if first < version || first == version && r.Ledger.Started() && r.Ledger.Stopped() == "" {
 		r.Journal.Warnings = append(r.Journal.Warnings, fmt.Sprintf("%s states a new rate from version %d, but the run got it only "+
 			"at version %d: the rounds that were trained by then had the earlier rate", config.RateChangesKey, first, version))
 	}

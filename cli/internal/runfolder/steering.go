@@ -45,6 +45,11 @@ func (s Steering) CheckKeys() error {
 // LoadConfig returns the config in path as the run continues with it, and a sentence about a new rate, if any. dir has
 // the run's record so far.
 func (s Steering) LoadConfig(path, dir string) (cfg config.Config, notice string, err error) {
+	return s.LoadConfigFrom(path, dir, 0)
+}
+
+// LoadConfigFrom is LoadConfig for a run that may be ahead of its record: a new rate begins at minVersion or later.
+func (s Steering) LoadConfigFrom(path, dir string, minVersion uint64) (cfg config.Config, notice string, err error) {
 	asked, err := config.LoadRun(path, s)
 	if err != nil || !slices.ContainsFunc(s, isRateOverride) {
 		return asked, "", err
@@ -71,6 +76,7 @@ func (s Steering) LoadConfig(path, dir string) (cfg config.Config, notice string
 	if !ending.Reason(by).EndsAtCommit() || cfg.Local.Pipeline > 0 { // rounds from the newest version may be trained already
 		change.Version++
 	}
+	change.Version = max(change.Version, minVersion)
 	changes := cfg.Local.ListRateChanges().ReplaceFrom(cfg.Local.LR, change)
 	if slices.Equal(changes, cfg.Local.ListRateChanges()) {
 		return cfg, fmt.Sprintf("local.lr is %g already", change.Rate), nil
