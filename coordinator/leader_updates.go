@@ -99,6 +99,11 @@ func (q *updateQueue[T]) handleUpdate(ctx context.Context, u *update) error {
 	return q.timestampAndPropose(ctx, u)
 }
 
+// hasUpdate reports whether a round's update has arrived, and waits for its turn or for the log.
+func (q *updateQueue[T]) hasUpdate(client uint32, seq uint64) bool {
+	return q.proposedRoundByClient[client] == seq || q.earlyUpdates[clientRound{client, seq}] != nil
+}
+
 // proposeEarlyUpdates proposes buffered early updates whose round is now assigned, and drops those
 // of clients that have left.
 func (q *updateQueue[T]) proposeEarlyUpdates(ctx context.Context) error {

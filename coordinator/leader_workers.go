@@ -295,7 +295,7 @@ func (l *leader[T]) checkOverdueRounds() {
 		l.sessions.lastCheckedClient = (l.sessions.lastCheckedClient + 1) % uint32(clients)
 		clientState := s.Ledger.Standing(l.sessions.lastCheckedClient)
 		host := l.sessions.clientHosts.get(l.sessions.lastCheckedClient)
-		hasArrived := l.updateQueue.proposedRoundByClient[l.sessions.lastCheckedClient] == clientState.Seq
+		hasArrived := l.updateQueue.hasUpdate(l.sessions.lastCheckedClient, clientState.Seq)
 		if !clientState.Awaited || hasArrived || host == nil || s.Ledger.Stopped() != "" || l.attendance.isPaused() {
 			l.n.alarms.ClearHungAlarm(l.sessions.lastCheckedClient)
 			continue
