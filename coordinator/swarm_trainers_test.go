@@ -187,7 +187,9 @@ func (s *swarmLab) awaitAlarm(f swarmFault, alarm string) error {
 		return nil // the client has had no round to hold up
 	}
 	before := leader.clientStatuses()[f.Target]
-	struckAt, timeout := time.Now(), namingTimeout
+	// The manual's limit is ten rounds, which exceeds its minimum of 30 s for a rare slow client.
+	excess := max(0, 10*time.Duration(s.cfg.Fleet(nil).Compute(uint32(f.Target), 1))-30*time.Second)
+	struckAt, timeout := time.Now(), namingTimeout+excess
 	if s.plan.Lossy || s.plan.hasFault("slow") { // a round is overdue after ten usual ones, which then take seconds
 		timeout *= 5
 	}
@@ -198,7 +200,7 @@ func (s *swarmLab) awaitAlarm(f swarmFault, alarm string) error {
 		return fmt.Errorf("statements: %s is not named after %v: %+v", f.Kind, timeout, now)
 	}
 	// The alarm may be that of the worker's other client, and a round that ends in time counts as a usual one.
-	time.Sleep(max(time.Duration(f.ForMs)*time.Millisecond, 32*time.Second-time.Since(struckAt)))
+	time.Sleep(max(time.Duration(f.ForMs)*time.Millisecond, 32*time.Second+excess-time.Since(struckAt)))
 	return nil
 }
 
