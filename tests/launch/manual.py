@@ -136,7 +136,7 @@ def follow_readme(shell: Shell) -> str:
         shell.run(f"weir init {flag}\n{block}", says="has ended")
         (summary,) = (json.loads(f.read_text()) for f in shell.folder.glob("runs/*/summary.json"))
         assert summary["stopped_by"] == ("steps" if flag else "time"), summary["stopped_by"]
-        loss = summary["metrics"]["loss" if flag else "test_loss"]["final"]
+        loss = summary["metrics"]["loss"]["final"]
         assert loss < math.log(10), f"{loss} is no better than a guess among ten classes"
         results.append(f"init {flag}: loss {loss:.3f}")
     return ", ".join(results)
