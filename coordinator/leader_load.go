@@ -35,6 +35,15 @@ type fleetSummary struct {
 	missingClients int
 }
 
+// fleetStretch is the protocol.Stretch of a term. Only the leader loop raises it.
+type fleetStretch struct{ maxWorkers atomic.Int64 }
+
+func (s *fleetStretch) raise(workers int) { s.maxWorkers.Store(max(s.maxWorkers.Load(), int64(workers))) }
+
+func (s *fleetStretch) read() protocol.Stretch { return protocol.ChooseStretch(int(s.maxWorkers.Load())) }
+
+func (s *fleetStretch) lengthen(d time.Duration) time.Duration { return protocol.Lengthen(s.read(), d) }
+
 const (
 	overloadHoldTime = protocol.HelloEvery // one sign of overload counts for this long
 	maxLeaseSlowdown = 8                   // so that leases expire even if no worker is left
@@ -51,8 +60,8 @@ type leaseThrottle struct {
 	isSlowing       bool // the last step was shortened
 }
 
-func (t *leaseThrottle) recordHeartbeat(workers int) {
-	t.credit = min(t.credit+2*protocol.HelloEvery/time.Duration(workers), 2*protocol.HelloEvery)
+func (t *leaseThrottle) recordHeartbeat(workers int, interval time.Duration) {
+	t.credit = min(t.credit+2*interval/time.Duration(workers), 2*interval)
 }
 
 // recordTick looks for signs of overload when the loop handles the tick that was due at the given time.

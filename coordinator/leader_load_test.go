@@ -33,7 +33,7 @@ func TestRepeatedHeartbeatVisitsNoOtherWorker(t *testing.T) {
 	check("a change", true, 5)
 	l.eventLoopCalls <- func() {}
 	check("a repeat before another call", true, 5)
-	l.sessions.leaseClock.now += unresponsiveTimeout
+	l.sessions.leaseClock.now += l.sessions.stretch.lengthen(unresponsiveTimeout)
 	check("after a silence", true, 5)
 }
 
@@ -55,7 +55,7 @@ func TestOverloadProlongsLeases(t *testing.T) {
 			for clock := (&leaseClock{lastTick: began}); clock.now < protocol.Lease; clock.tick() {
 				time.Sleep(protocol.BeatEvery)
 				for range c.heardPerTick {
-					clock.throttle.recordHeartbeat(c.workers)
+					clock.throttle.recordHeartbeat(c.workers, protocol.HelloEvery)
 				}
 				clock.throttle.hasBacklog.Store(c.hasBacklog)
 				clock.throttle.recordTick(time.Now().Add(-c.lateness), c.workers)

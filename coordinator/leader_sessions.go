@@ -151,6 +151,7 @@ type sessionTable struct {
 
 	// Other goroutines may read these fields.
 	clientHosts        clientHosts // written only by the leader loop
+	stretch fleetStretch
 	view               atomic.Pointer[sessionView]
 	missingClientCount atomic.Int64 // clients still needed to start the run; written only by the leader loop
 }
@@ -163,8 +164,11 @@ func newSessionTable(cfg *Config, log *zap.Logger) *sessionTable {
 	}
 }
 
+// lease returns how long a worker may stay silent.
+func (t *sessionTable) lease() time.Duration { return t.stretch.lengthen(protocol.Lease) }
+
 // isInFirstLease reports whether the workers of the previous leader may still be reconnecting.
-func (t *sessionTable) isInFirstLease() bool { return t.leaseClock.now < protocol.Lease }
+func (t *sessionTable) isInFirstLease() bool { return t.leaseClock.now < t.lease() }
 
 // isConnected reports whether the worker of a client has joined this leader, and is staying.
 func (t *sessionTable) isConnected(client uint32) bool {
@@ -208,7 +212,7 @@ func (t *sessionTable) findShownHost(client uint32) *workerSession {
 
 // endSession makes the lease of a worker that has announced its exit expire now.
 func (t *sessionTable) endSession(w *workerSession) {
-	w.lastHeartbeat, w.leftGracefully = t.leaseClock.now-protocol.Lease, true
+	w.lastHeartbeat, w.leftGracefully = t.leaseClock.now-t.lease(), true
 }
 
 // scheduleDeparture makes a client leave the run at the next lease check.
@@ -218,12 +222,18 @@ func (t *sessionTable) scheduleDeparture(c clientLastSeen) {
 
 // isLeaseExpired reports whether w has sent no heartbeat for a whole lease period.
 func (t *sessionTable) isLeaseExpired(w *workerSession) bool {
-	return t.leaseClock.now-w.lastHeartbeat >= protocol.Lease
+	return t.leaseClock.now-w.lastHeartbeat >= t.lease()
+}
+
+// holdsName reports whether w still keeps another process from its name and clients. That process
+// waits for one plain lease, whatever the stretch.
+func (t *sessionTable) holdsName(w *workerSession) bool {
+	return t.leaseClock.now-w.lastHeartbeat < protocol.Lease
 }
 
 // isUnresponsive reports whether w has missed several heartbeats in a row.
 func (t *sessionTable) isUnresponsive(w *workerSession) bool {
-	return t.leaseClock.now-w.lastHeartbeat >= unresponsiveTimeout
+	return t.leaseClock.now-w.lastHeartbeat >= t.stretch.lengthen(unresponsiveTimeout)
 }
 
 // hasSuccessor reports whether another session has the name or a client of one that has ended.
@@ -242,6 +252,7 @@ func (t *sessionTable) readDelays(w *workerSession) *protocol.Delays {
 // restoreSessionsLocked rebuilds the worker sessions from the replicated state at the start of a
 // term. Each session gets a fresh lease.
 func (t *sessionTable) restoreSessionsLocked(holders map[string]string) {
+	t.stretch.raise(max(len(holders), len(t.cfg.Workers)))
 	for _, name := range slices.Sorted(maps.Keys(holders)) {
 		t.workers[name] = &workerSession{
 			name: name, process: holders[name], windowCountAtHeartbeat: t.windowCountAtTermStart, isRestored: true,
@@ -252,11 +263,11 @@ func (t *sessionTable) restoreSessionsLocked(holders map[string]string) {
 // findConflictingSession returns another live session that already owns h's worker name or one of
 // its clients, and describes the contested resource. It returns nil if there is no conflict.
 func (t *sessionTable) findConflictingSession(h *protocol.Hello) (w *workerSession, what string) {
-	if w := t.workers[h.Worker]; w != nil && w.process != h.Process && !slices.Contains(h.After, w.process) && !t.isLeaseExpired(w) {
+	if w := t.workers[h.Worker]; w != nil && w.process != h.Process && !slices.Contains(h.After, w.process) && t.holdsName(w) {
 		return w, "the name " + w.name
 	}
 	for _, m := range h.Clients {
-		if w := t.clientHosts.get(m.Client); w != nil && w.name != h.Worker && !t.isLeaseExpired(w) {
+		if w := t.clientHosts.get(m.Client); w != nil && w.name != h.Worker && t.holdsName(w) {
 			return w, fmt.Sprintf("client %d", m.Client)
 		}
 	}
@@ -317,7 +328,7 @@ func (t *sessionTable) removeExpiredSessionsLocked(run *ledger.Ledger, isFinishe
 		if w.leftGracefully || isFinished { // workers exit silently at the end, long before a large final snapshot is written
 			t.log.Info("worker left", zap.String("worker", name))
 		} else {
-			t.log.Warn("worker lost: no heartbeat for "+time.Duration(protocol.Lease).String(), zap.String("worker", name),
+			t.log.Warn("worker lost: no heartbeat for "+t.lease().String(), zap.String("worker", name),
 				zap.Int("clients", len(w.clients)))
 		}
 		why := ""

@@ -149,8 +149,9 @@ func (n *node[T]) newHeartbeatLocked(term uint64) protocol.Beat {
 		Stopped: n.state.Ledger.Stopped(), Listening: !n.nameIsUnique, Parts: true,
 		RunRules: &n.state.Genesis.Rules, Evaluated: n.state.Journal.Evaluated, SilentNodes: n.listSilentNodes(),
 	}
-	if l := n.leader.Load(); l != nil && b.Stopped != "" && l.finalDownloads.arePending.Load() {
-		b.Evaluating = true
+	if l := n.leader.Load(); l != nil {
+		b.Evaluating = b.Evaluating || b.Stopped != "" && l.finalDownloads.arePending.Load()
+		b.Stretch = l.sessions.stretch.read()
 	}
 	if best, ok := n.state.Best(); ok {
 		b.Best = best.Version + 1

@@ -81,6 +81,8 @@ type Beat struct {
 	SilentNodes string `json:",omitzero"`
 	// IsBusy says that the leader is alive, but its replies wait for its arithmetic, its log or other workers.
 	IsBusy bool `json:",omitzero"`
+	// Stretch lengthens HelloEvery and Lease. It never falls within a term.
+	Stretch Stretch `json:",omitzero"`
 }
 
 // Hello is a worker's heartbeat. It also registers the worker's clients.

@@ -121,9 +121,9 @@ func (cfg DialConfig) options(c *natsConn, netDialer *dialer) ([]nats.Option, er
 		nats.ReconnectBufSize(-1),   // drop messages while disconnected: later they may be too large or outdated
 		nats.IgnoreAuthErrorAbort(), // a node may restart with other keys
 		nats.CustomReconnectDelay(backoffDelay),
-		nats.PingInterval(pingInterval),
+		nats.PingInterval(lengthen(cfg.Cluster, pingInterval)),
 		nats.MaxPingsOutstanding(maxMissedServerPings),
-		nats.Timeout(handshakeTimeout),
+		nats.Timeout(lengthen(cfg.Cluster, handshakeTimeout)),
 		nats.SetCustomDialer(netDialer),
 		nats.DisconnectErrHandler(c.onDisconnect),
 		nats.ReconnectHandler(c.onReconnect),
@@ -356,7 +356,7 @@ func (c *natsConn) Subscribe(subject, group string, handle func(Message)) (Subsc
 }
 
 func (c *natsConn) SwitchServer() {
-	if len(c.nats.Servers()) < 2 || !c.nats.IsConnected() {
+	if len(c.nats.Servers()) < 2 || !c.nats.IsConnected() || !c.direct.mayLeaveHomeServer() {
 		return
 	}
 	c.log.Info("trying another server", zap.String("instead of", c.nats.ConnectedServerName()))

@@ -60,6 +60,7 @@ type directConns struct {
 
 	mu         sync.Mutex
 	homeServer string // the server of the natsConn; empty while it is disconnected
+	homeSince time.Time
 	byNode     map[string]*directState
 }
 
@@ -88,7 +89,15 @@ func newDirectConns(cfg DialConfig) *directConns {
 func (d *directConns) setHomeServer(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.homeServer = name
+	d.homeServer, d.homeSince = name, time.Now()
+}
+
+// mayLeaveHomeServer keeps a worker of a large cluster at a new server for a while. That server is probably
+// busy with the handshakes of others, and workers that left it would add more, until none gets through.
+func (d *directConns) mayLeaveHomeServer() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return time.Since(d.homeSince) >= lengthen(d.cfg.Cluster, protocol.Lease)-protocol.Lease
 }
 
 func (c *natsConn) Nodes() []string { return slices.Clone(c.direct.nodes) }
@@ -136,7 +145,7 @@ func (d *directConns) maintainConn(s *directState) {
 	ctx, disconnect := context.WithCancel(d.ctx)
 	defer disconnect()
 	select {
-	case <-time.After(drawDialDelay(len(d.cfg.Cluster.Workers))):
+	case <-time.After(lengthen(d.cfg.Cluster, drawDialDelay(len(d.cfg.Cluster.Workers)))):
 	case <-ctx.Done():
 	}
 	conn, err := d.dialNode(ctx, s.node, disconnect)

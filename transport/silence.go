@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
+	"weir/protocol"
 )
 
 // A machine that loses power resets no connection: its packets just end. A slow link looks the same
@@ -40,6 +41,7 @@ type silenceDetector struct {
 	servers  []string                                       // the host:port of every server
 	probe    func(ctx context.Context, address string) bool // reports whether a server accepts a connection
 	log      *zap.Logger
+	stretch protocol.Stretch
 	verdicts atomic.Uint64 // how often a server was found silent
 
 	mu        sync.Mutex
@@ -60,7 +62,7 @@ func newSilenceDetector(cluster config.Cluster, log *zap.Logger) *silenceDetecto
 		return nil
 	}
 	prober := newDialer(cluster, nil)
-	d := &silenceDetector{log: log, byAddress: map[string]*watchedServer{}}
+	d := &silenceDetector{log: log, stretch: protocol.ChooseStretch(len(cluster.Workers)), byAddress: map[string]*watchedServer{}}
 	d.probe = func(ctx context.Context, address string) bool { return prober.isReachable(ctx, "nats://"+address) }
 	for _, url := range urls {
 		d.servers = append(d.servers, url[max(strings.LastIndexAny(url, "/@")+1, 0):])
@@ -124,7 +126,7 @@ func (d *silenceDetector) keepWatching(s *watchedServer) bool {
 
 func (d *silenceDetector) watchServer(address string, s *watchedServer) {
 	for waitingSince := time.Now(); d.keepWatching(s); {
-		time.Sleep(silenceCheckInterval)
+		time.Sleep(protocol.Lengthen(d.stretch, silenceCheckInterval))
 		l := d.readLinks(s)
 		if !l.isWaiting {
 			waitingSince = time.Now()

@@ -80,6 +80,16 @@ func (h *heartbeater) countToCoverClients() int {
 	return 1 + (h.countClients()-1)/protocol.MaxClients
 }
 
+// drawInterval returns the time until the next heartbeat. It has jitter under a stretch, since a failover
+// brings all workers into step.
+func (h *heartbeater) drawInterval() time.Duration {
+	interval := h.leader.lengthen(protocol.HelloEvery)
+	if interval > protocol.HelloEvery {
+		interval -= time.Duration(h.backoff.random.Int64N(int64(interval / 4)))
+	}
+	return interval / time.Duration(min(h.countToCoverClients(), maxHeartbeatsPerInterval))
+}
+
 // expedite reports all clients to the leader as soon as no heartbeat is in flight.
 func (h *heartbeater) expedite() {
 	h.urgentLeft = h.countToCoverClients()
@@ -93,7 +103,7 @@ func (h *heartbeater) expedite() {
 // backOff delays the next heartbeat, unless expedite has asked for it.
 func (h *heartbeater) backOff() {
 	if now := time.Now(); h.nextAt.After(now) {
-		h.nextAt = now.Add(h.backoff.next())
+		h.nextAt = now.Add(h.leader.lengthen(h.backoff.next()))
 	}
 }
 

@@ -23,7 +23,7 @@ func (w *worker[T]) sendHeartbeat() {
 		return
 	}
 	now := time.Now()
-	w.heartbeats.nextAt = now.Add(protocol.HelloEvery / time.Duration(min(w.heartbeats.countToCoverClients(), maxHeartbeatsPerInterval)))
+	w.heartbeats.nextAt = now.Add(w.heartbeats.drawInterval())
 	// The leader's first heartbeat identifies the run, and says whether heartbeats may be split.
 	if w.leader.subjects == (transport.Subjects{}) || len(w.clients) > protocol.MaxClients && w.leader.heartbeat.Node == "" {
 		w.wakeups.wakeLoopAt(w.heartbeats.nextAt)
@@ -32,7 +32,7 @@ func (w *worker[T]) sendHeartbeat() {
 	}
 	g := &heartbeatExchange{sentAt: now, hello: w.buildHeartbeat(false)}
 	hello, subject := protocol.Encode(w.heartbeats.lists.ShortenHello(g.hello)), w.leader.subjects.Hello()
-	ctx, cancel := context.WithTimeout(w.ctx, min(minHeartbeatTimeout+4*w.heartbeats.roundTripTime, maxHeartbeatTimeout))
+	ctx, cancel := context.WithTimeout(w.ctx, w.leader.lengthen(min(minHeartbeatTimeout+4*w.heartbeats.roundTripTime, maxHeartbeatTimeout)))
 	w.heartbeats.cancelInFlight = cancel
 	w.goroutines.Go(func() {
 		defer cancel()

@@ -76,3 +76,6 @@ func (l *leaderView) recordNewestVersion(v protocol.Newest) {
 		l.newestKnownVersion = v
 	}
 }
+
+// lengthen returns an interval or a timeout under the leader's stretch.
+func (l *leaderView) lengthen(d time.Duration) time.Duration { return protocol.Lengthen(l.heartbeat.Stretch, d) }
