@@ -21,10 +21,11 @@ from thinlinks import evaluate_export
 
 HERE = Path(__file__).resolve().parent
 SHIPPED = yaml.safe_load((HERE.parents[1] / "configs/fine-tune.yaml").read_text())
-STEP_SECONDS = {"worker-1": 0.3, "worker-2": 0.6, "worker-3": 1.2, "worker-4": 2.4}
+# A step takes most of a second of CPU time. At a faster pace, sites on two cores would be equal.
+STEP_SECONDS = {"worker-1": 1, "worker-2": 2, "worker-3": 4, "worker-4": 8}
 MBIT, STEPS, LEARNING_RATE = 100, 400, 2e-4
 VICTIM, STEPS_BEFORE_KILL = "worker-2", 50
-TIMEOUT_SECONDS = 1200
+TIMEOUT_SECONDS = 1800
 ARMS = {"own-steps": 0, "one-budget": STEPS, "twice-the-budget": 2 * STEPS}  # to stop.steps
 
 

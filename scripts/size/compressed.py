@@ -1,4 +1,4 @@
-"""Measures the memory of clusters that run configs/thin-links.yaml with a large model.
+"""Measures the memory of clusters that run the five methods with a large model.
 
     python scripts/size/compressed.py --parameters 25000000 --clients 4 32 --updates 64
     python scripts/size/compressed.py --parameters 250000000 --clients 1 --updates 10
@@ -33,7 +33,7 @@ def build_command(run: Path, clients: int, args: argparse.Namespace) -> list[str
         "stop.rounds": math.ceil(args.updates / clients),
     }
     sets = [f"{key}={json.dumps(value)}" for key, value in settings.items()] + args.set
-    command = [binary(), "up", "thin-links", f"--out={run}", "--workers=1", "--coordinators=1"]
+    command = [binary(), "up", args.config, f"--out={run}", "--workers=1", "--coordinators=1"]
     return command + [f"--set={s}" for s in sets]
 
 
@@ -62,6 +62,7 @@ def measure_node(run: Path, clients: int, args: argparse.Namespace) -> float:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--parameters", type=int, required=True)
+    parser.add_argument("--config", choices=["thin-links", "few-sites"], default="thin-links")
     parser.add_argument("--clients", type=int, nargs="+", required=True)
     parser.add_argument("--updates", type=int, required=True, help="of each run")
     parser.add_argument("--set", action="append", default=[], help="as in weir up")
