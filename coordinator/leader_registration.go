@@ -67,6 +67,9 @@ func (l *leader[T]) registerReturnedClients(ctx context.Context, nextTimestamp f
 		return nil
 	}
 	for _, s := range returned {
+		if l.sessions.clientHosts.get(s.client) == nil { // lost again during a pause: no lease would ever end its round
+			continue
+		}
 		c := ledger.Command{Kind: ledger.Register, Time: nextTimestamp(), Client: s.client, Seq: s.windowCount}
 		if err := l.proposeCommand(ctx, c); err != nil {
 			return err

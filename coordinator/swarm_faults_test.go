@@ -139,7 +139,11 @@ func (s *swarmLab) loseNodes(f swarmFault) error {
 			break
 		}
 		if !pollUntil(stallTimeout, func() bool { return !slices.ContainsFunc(s.ids, isUnready) }) {
-			return fmt.Errorf("recovery: %s stays unready", s.ids[max(0, slices.IndexFunc(s.ids, isUnready))])
+			id := s.ids[max(0, slices.IndexFunc(s.ids, isUnready))]
+			if n := s.findStatus(id); n != nil {
+				return fmt.Errorf("recovery: %s stays unready as %s: %w", id, n.nodeStatus().Role, n.Ready(s.t.Context()))
+			}
+			return fmt.Errorf("recovery: %s is not running", id)
 		}
 		id := s.ids[(f.Target+i)%len(s.ids)]
 		if f.Kind == "lose leader" {
