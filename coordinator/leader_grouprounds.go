@@ -132,20 +132,19 @@ func (t *groupTable[T]) addOfferLocked(s *replica.State[T], g *group[T], index i
 	return true
 }
 
-// describeAwaitedMembers names the members for which the round of a group's client waits.
-func (t *groupTable[T]) describeAwaitedMembers(client uint32) string {
+// describeAwaitedMembers names the members for which the round of a group's client waits, and returns them.
+func (t *groupTable[T]) describeAwaitedMembers(client uint32) (names string, awaited []uint32) {
 	g := t.byClient[client]
 	if g == nil || g.round == nil {
-		return "a member of its group"
+		return "a member of its group", nil
 	}
-	var awaited []uint32
 	for i, r := 0, g.round; i < len(g.members); i++ {
 		if isOffering := r.fragments == 0 && !r.hasAllOffers(); isOffering && r.offers[i].Key == nil ||
 			!isOffering && r.frameCount[i] < max(1, r.fragments) {
 			awaited = append(awaited, g.members[i])
 		}
 	}
-	return t.listWorkers(awaited)
+	return t.listWorkers(awaited), awaited
 }
 
 // maskedMessage is a verified message of a member's update.

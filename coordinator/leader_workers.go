@@ -306,14 +306,25 @@ func (l *leader[T]) checkOverdueRounds() {
 			age, last = time.Duration(max(0, runTime-clientState.Assigned)), time.Duration(clientState.Cycle)
 		}
 		l.n.alarms.RecordRoundStart(l.sessions.lastCheckedClient, clientState.Seq, now-age)
-		worker := host.name
-		if l.groups != nil {
-			worker = l.groups.describeAwaitedMembers(l.sessions.lastCheckedClient)
-		}
-		l.n.alarms.CheckOpenRound(alarms.OpenRound{
-			Client: l.sessions.lastCheckedClient, Worker: worker, Last: last,
-			Works:   l.sessions.lastDownloadRoundByClient[l.sessions.lastCheckedClient] >= clientState.Seq,
-			Waiting: s.Ledger.Gathered(), DiskError: host.diskError, Delays: l.sessions.readDelays(host),
-		}, now)
+		round := l.describeOpenRound(l.sessions.lastCheckedClient, clientState.Seq)
+		round.Last, round.Waiting = last, s.Ledger.Gathered()
+		l.n.alarms.CheckOpenRound(round, now)
 	}
+}
+
+// describeOpenRound returns what the worker of a hosted client reports of its round. A group's round has
+// such a report only if it waits for a single member.
+func (l *leader[T]) describeOpenRound(client uint32, seq uint64) alarms.OpenRound {
+	t, awaited := l.sessions, []uint32{client}
+	round := alarms.OpenRound{Client: client, Worker: t.clientHosts.get(client).name, Delays: new(protocol.Delays)}
+	if l.groups != nil {
+		round.Worker, awaited = l.groups.describeAwaitedMembers(client)
+	}
+	if len(awaited) != 1 {
+		return round
+	}
+	if host := t.clientHosts.get(awaited[0]); host != nil {
+		round.Works, round.DiskError, round.Delays = t.lastDownloadRoundByClient[awaited[0]] >= seq, host.diskError, t.readDelays(host)
+	}
+	return round
 }

@@ -101,7 +101,7 @@ func (c *hostedClient[T]) updateBlockedTime(now time.Time) {
 // addDelays tells a heartbeat what the client's round is waiting for.
 func (c *hostedClient[T]) addDelays(d *protocol.Delays, now time.Time) {
 	switch r := c.round; {
-	case r == nil:
+	case r == nil, c.group.offering != nil: // a round that waits for its group has been trained
 	case r.inPool:
 		d.TrainingSeconds = max(d.TrainingSeconds, int(now.Sub(r.queuedAt).Seconds()))
 	case c.isAwaitingModel():
