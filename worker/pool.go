@@ -95,6 +95,7 @@ type trainingPool[T vec.Float] struct {
 // runJobs trains and encodes queued rounds until ctx is done.
 func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator[T]) {
 	encoder := p.codec.NewEncoder()
+	_, writesWholeDelta := operator.(*trainer.Pool[T])
 	var start []T
 	for {
 		var t *roundJob[T]
@@ -106,7 +107,9 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 		t.startedAt = time.Now()
 		x, delta := t.base.X, p.vectors.get() // the event loop may need the vector as soon as the job is done
 		// The vector may have held a model, and an operator need not write the values that it never trains.
-		vec.Clear(delta)
+		if !writesWholeDelta {
+			vec.Clear(delta)
+		}
 		if t.predict != nil {
 			start = slices.Grow(start[:0], len(x))[:len(x)]
 			t.predict(start)
@@ -114,6 +117,9 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 		}
 		t.ctx = trainer.WithWaitMeter(t.ctx, &t.wait)
 		t.report, t.err = p.runRound(t, operator, x, delta)
+		if t.err != nil && writesWholeDelta { // predictions also read the delta of a failed round
+			vec.Clear(delta)
+		}
 		t.trainingTime = time.Since(t.startedAt)
 		if t.err == nil && p.group != nil {
 			t.err = p.prepareOffer(t, delta)
