@@ -41,8 +41,9 @@ own folder and its own connections, without keys. The clients do no training, an
 
 The column start is the time until all clients have begun a round. Idle is the leader's CPU time for each worker and second
 while the rounds last. All rounds then end at once: version is the time until all clients have begun the next, and update the
-leader's CPU time in it for each worker. Failover is the time for a version whose leader is killed as the rounds end. Lost counts
-the workers that a leader gave up, and should be 0. CPU time and the leader's memory are measured only on Linux.
+leader's CPU time in it for each worker; both are means of eight versions. Failover is the time for a version whose leader is
+killed as the rounds end. Lost counts the workers that a leader gave up, and should be 0. CPU time and the leader's memory are
+measured only on Linux.
 
 Example:
   weir bench workers --workers 64,256,1000`
@@ -143,6 +144,9 @@ func (f *workerFleet) runWorker(ctx context.Context, member config.Worker) (err 
 	return worker.Serve[float32](ctx, w, f.gate)
 }
 
+// measuredVersions is more than one, since a version of few workers takes only some ticks of the CPU clock.
+const measuredVersions = 8
+
 func (f *workerFleet) measurePhases(ctx context.Context, idle time.Duration) (r workersResult, err error) {
 	r.Workers = len(f.cluster.Workers)
 	if r.Start, err = f.gate.awaitRounds(ctx); err != nil {
@@ -159,12 +163,16 @@ func (f *workerFleet) measurePhases(ctx context.Context, idle time.Duration) (r 
 	case <-time.After(idle):
 	}
 	afterIdling := cpuTime(leader.Pid)
-	f.gate.endRounds()
-	if r.Version, err = f.gate.awaitRounds(ctx); err != nil {
-		return r, err
+	for range measuredVersions {
+		f.gate.endRounds()
+		seconds, err := f.gate.awaitRounds(ctx)
+		if err != nil {
+			return r, err
+		}
+		r.Version += seconds / measuredVersions
 	}
 	r.IdleCPU = 1e3 * (afterIdling - atStart).Seconds() / idle.Seconds() / float64(r.Workers)
-	r.UpdateCPU = 1e3 * (cpuTime(leader.Pid) - afterIdling).Seconds() / float64(r.Workers)
+	r.UpdateCPU = 1e3 * (cpuTime(leader.Pid) - afterIdling).Seconds() / float64(measuredVersions*r.Workers)
 	r.Memory = ProcessMemory(leader.Pid, "VmHWM:")
 	if err := leader.Kill(); err != nil {
 		return r, err
