@@ -38,9 +38,13 @@ type fleetSummary struct {
 // fleetStretch is the protocol.Stretch of a term. Only the leader loop raises it.
 type fleetStretch struct{ maxWorkers atomic.Int64 }
 
-func (s *fleetStretch) raise(workers int) { s.maxWorkers.Store(max(s.maxWorkers.Load(), int64(workers))) }
+func (s *fleetStretch) raise(workers int) {
+	s.maxWorkers.Store(max(s.maxWorkers.Load(), int64(workers)))
+}
 
-func (s *fleetStretch) read() protocol.Stretch { return protocol.ChooseStretch(int(s.maxWorkers.Load())) }
+func (s *fleetStretch) read() protocol.Stretch {
+	return protocol.ChooseStretch(int(s.maxWorkers.Load()))
+}
 
 func (s *fleetStretch) lengthen(d time.Duration) time.Duration { return protocol.Lengthen(s.read(), d) }
 

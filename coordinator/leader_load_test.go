@@ -1,11 +1,17 @@
 package coordinator
 
 import (
+	"context"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"weir/config"
+	"weir/coordinator/web"
 	"weir/protocol"
+	"weir/transport"
 )
 
 // A repeated heartbeat renews its lease, and neither visits the other workers nor asks for an iteration.
@@ -64,5 +70,67 @@ func TestOverloadProlongsLeases(t *testing.T) {
 				t.Errorf("%s: a lease lasts %v, want %v", name, took, c.want)
 			}
 		})
+	}
+}
+
+type heartbeatCounter struct {
+	transport.Conn
+	count *atomic.Int64
+}
+
+func (c heartbeatCounter) Request(ctx context.Context, subject string, data []byte) ([]byte, error) {
+	if strings.Contains(subject, ".hello.") {
+		c.count.Add(1)
+	}
+	return c.Conn.Request(ctx, subject, data)
+}
+
+func TestManyWorkersHaveRarerHeartbeatsAndLongerLeases(t *testing.T) {
+	cfg := loadConfig(t, uploadingRun, "problem.dim=10", "clients.count=2", "clients.concurrency=2")
+	for workers, want := range map[int]struct {
+		minHeartbeats, maxHeartbeats int64
+		lease                        time.Duration
+	}{256: {23, 25, 10 * time.Second}, 1000: {6, 8, 40 * time.Second}, 2000: {4, 7, 50 * time.Second}} {
+		synctest.Test(t, func(t *testing.T) {
+			var count atomic.Int64
+			l := newLab(t, cfg, 1)
+			nodes := make(chan web.Node, 1)
+			l.tune = func(c *Config) {
+				c.Workers, c.receiveStatus = make([]config.Worker, workers), func(n web.Node) { nodes <- n }
+			}
+			l.startNode(l.ids[0])
+			l.wire = func(_ string, c transport.Conn) transport.Conn { return heartbeatCounter{c, &count} }
+			l.startWorker("first", 0)
+			time.Sleep(5 * time.Second)
+			count.Store(0)
+			time.Sleep(24 * time.Second)
+			if n := count.Load(); n < want.minHeartbeats || n > want.maxHeartbeats {
+				t.Errorf("%d workers: %d heartbeats in 24 s", workers, n)
+			}
+			l.partition("first")
+			sessions := newNodeProbe((<-nodes).(*statusReporter[float32])).findSessions()
+			time.Sleep(want.lease * 8 / 10)
+			before := len(sessions.readView().workers)
+			time.Sleep(want.lease * 3 / 10)
+			if after := len(sessions.readView().workers); before != 1 || after != 0 {
+				t.Errorf("%d workers: %d sessions before %v of silence, and %d after", workers, before, want.lease, after)
+			}
+			l.heal()
+			l.startWorker("second", 1)
+			l.end()
+		})
+	}
+}
+
+func TestClientThatWasLostAgainIsNotRegistered(t *testing.T) {
+	l := newTestLeader(t, loadConfig(t, fuzzedRun, "aggregate={kind: fedbuff, size: 2}"))
+	l.sessions.returnedClients = []clientLastSeen{{client: 0}}
+	l.sessions.clientHosts.set(0, nil)
+	err := l.registerReturnedClients(t.Context(), func() int64 {
+		t.Fatal("a client without a worker is registered")
+		return 0
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }

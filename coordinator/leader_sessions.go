@@ -151,7 +151,7 @@ type sessionTable struct {
 
 	// Other goroutines may read these fields.
 	clientHosts        clientHosts // written only by the leader loop
-	stretch fleetStretch
+	stretch            fleetStretch
 	view               atomic.Pointer[sessionView]
 	missingClientCount atomic.Int64 // clients still needed to start the run; written only by the leader loop
 }

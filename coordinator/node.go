@@ -25,6 +25,7 @@ import (
 	"weir/internal/forkjoin"
 	"weir/ledger"
 	"weir/problem"
+	"weir/protocol"
 	"weir/record"
 	"weir/replica"
 	"weir/transport"
@@ -373,6 +374,7 @@ func (n *node[T]) keepServingAfterRun(ctx context.Context) {
 	}
 	finished := map[string]bool{n.cfg.Node: true}
 	startTime := time.Now()
+	minTime := protocol.Lengthen(protocol.ChooseStretch(len(n.cfg.Workers)), minServeTimeAfterRun) // each asks for its last outcomes
 	for {
 		select {
 		case <-ctx.Done():
@@ -386,7 +388,7 @@ func (n *node[T]) keepServingAfterRun(ctx context.Context) {
 			}
 		}
 		elapsed := time.Since(startTime)
-		if elapsed >= minServeTimeAfterRun && (n.cfg.HTTP == nil || len(finished) == len(members) && allTrue(finished)) ||
+		if elapsed >= minTime && (n.cfg.HTTP == nil || len(finished) == len(members) && allTrue(finished)) ||
 			elapsed >= maxServeTimeAfterRun {
 			return
 		}

@@ -254,7 +254,10 @@ func (c *natsConn) onReconnect(n *nats.Conn) {
 }
 
 func (c *natsConn) onClosed(n *nats.Conn) {
-	if err := n.LastError(); err != nil {
+	c.mu.Lock()
+	isOwnClose := c.closed // the last error is then that of an attempt to reconnect
+	c.mu.Unlock()
+	if err := n.LastError(); err != nil && !isOwnClose {
 		c.log.Error("the NATS server closed the connection permanently", zap.Error(err))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/config"
 	"weir/protocol"
 )
 
@@ -17,5 +18,18 @@ func TestOnlyLargeRunsSpreadTheirConnections(t *testing.T) {
 		if bySecond[second]++; bySecond[second] > 250 {
 			t.Fatalf("connections in each second: %v", bySecond)
 		}
+	}
+}
+
+func TestOnlyWorkersOfLargeRunsStayAtANewServer(t *testing.T) {
+	for workers, want := range map[int]bool{256: true, 1000: false} {
+		d := newDirectConns(DialConfig{Cluster: config.Cluster{Workers: make([]config.Worker, workers)}})
+		if d.setHomeServer("node-1"); d.mayLeaveHomeServer() != want {
+			t.Errorf("%d workers: may leave at once: %v", workers, !want)
+		}
+		if d.homeSince = d.homeSince.Add(-30 * time.Second); !d.mayLeaveHomeServer() {
+			t.Errorf("%d workers: may not leave after 30 s", workers)
+		}
+		d.close()
 	}
 }
