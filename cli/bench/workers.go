@@ -41,9 +41,9 @@ own folder and its own connections, without keys. The clients do no training, an
 
 The column start is the time until all clients have begun a round. Idle is the leader's CPU time for each worker and second
 while the rounds last. All rounds then end at once: version is the time until all clients have begun the next, and update the
-leader's CPU time in it for each worker; both are means of eight versions. Failover is the time for a version whose leader is
-killed as the rounds end. Lost counts the workers that a leader gave up, and should be 0. CPU time and the leader's memory are
-measured only on Linux.
+leader's CPU time in it for each worker, beyond that of idling; both are means of eight versions. Failover is the time for a
+version whose leader is killed as the rounds end. Lost counts the workers that a leader gave up, and should be 0. CPU time and
+the leader's memory are measured only on Linux.
 
 Example:
   weir bench workers --workers 64,256,1000`
@@ -173,6 +173,7 @@ func (f *workerFleet) measurePhases(ctx context.Context, idle time.Duration) (r 
 	}
 	r.IdleCPU = 1e3 * (afterIdling - atStart).Seconds() / idle.Seconds() / float64(r.Workers)
 	r.UpdateCPU = 1e3 * (cpuTime(leader.Pid) - afterIdling).Seconds() / float64(measuredVersions*r.Workers)
+	r.UpdateCPU = max(0, r.UpdateCPU-r.IdleCPU*r.Version) // the heartbeats have continued meanwhile
 	r.Memory = ProcessMemory(leader.Pid, "VmHWM:")
 	if err := leader.Kill(); err != nil {
 		return r, err
