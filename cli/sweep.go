@@ -69,6 +69,9 @@ To sweep over different configs, write a file such as this; only runs is require
     - {title: At equal bytes, of: bytes, run: fedavg, at: 100, runs: [fedavg, "fedbuff, aggregate.size=3"]}`
 }
 
+// maxSweepSeeds refuses a seed that was given for their number: listing its runs would fill the memory.
+const maxSweepSeeds = 10_000_000
+
 // Run runs the sweep and prints its table.
 func (c *sweepCmd) Run(ctx context.Context, term console.Terminal) error {
 	part, err := sweep.ParseShard(c.Shard)
@@ -87,6 +90,8 @@ func (c *sweepCmd) Run(ctx context.Context, term console.Terminal) error {
 	}
 	if s.Seeds = cmp.Or(c.Seeds, s.Seeds); s.Seeds < 1 {
 		return console.Usagef("--seeds %d: must be at least 1", s.Seeds)
+	} else if s.Seeds > maxSweepSeeds {
+		return console.Usagef("--seeds %d: is the number of runs of each config, and must be at most %d (try 5)", s.Seeds, maxSweepSeeds)
 	}
 	configs, err := s.ExpandConfigs(c.File, c.Set, c.Over)
 	if err != nil {
@@ -128,6 +133,20 @@ func (c *sweepCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.writeResults(term, s, runs, dir)
 }
 
+// describeFailedRuns returns a note if a table has runs that did not end normally, whose best values may be their first.
+func describeFailedRuns(c report.Comparison) (notes []string) {
+	var failures []string
+	for _, r := range c.Runs {
+		if failure := r.DescribeFailure(); failure != "" && r.Unsettled == "" {
+			failures = append(failures, failure)
+		}
+	}
+	if failures == nil {
+		return nil
+	}
+	return []string{"The table includes runs that did not end normally: " + words.ShortList(failures) + "."}
+}
+
 // writeResults writes the report and the charts, and prints the tables.
 func (c *sweepCmd) writeResults(term console.Terminal, s sweep.Spec, runs []*record.Loaded, dir string) error {
 	comparison, err := report.Compare(runs, s.ComparisonTarget())
@@ -146,7 +165,8 @@ func (c *sweepCmd) writeResults(term console.Terminal, s sweep.Spec, runs []*rec
 	if err := writeSweepReport(s, page, runs); err != nil {
 		return err
 	}
-	table := display.FormatLaTeX(comparison.Table(), comparison.Notes()...)
+	failures := describeFailedRuns(comparison)
+	table := display.FormatLaTeX(comparison.Table(), append(comparison.Notes(), failures...)...)
 	if err := atomicfile.WriteBytes(filepath.Join(dir, "table.tex"), []byte(table)); err != nil {
 		return err
 	}
@@ -160,6 +180,9 @@ func (c *sweepCmd) writeResults(term console.Terminal, s sweep.Spec, runs []*rec
 	}
 	if err != nil {
 		return err
+	}
+	for _, sentence := range failures {
+		fmt.Fprintln(term.Err, display.ReplaceUnprintable(sentence))
 	}
 	for _, p := range s.Pictures {
 		picture, err := comparison.DrawPicture(runs, p)
