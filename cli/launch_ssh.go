@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -46,6 +47,9 @@ func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
 	slots, err := c.readHostFile()
 	if err != nil {
 		return err
+	}
+	if info, err := os.Stat(c.Machines[0]); err == nil && info.Mode().IsRegular() && len(c.Machines) == 1 && c.Hostfile == "" {
+		fmt.Fprintf(term.Err, "weir: warning: %q counts as a machine; to read the file of that name, put --hostfile before it\n", c.Machines[0])
 	}
 	if c.Nodes == 0 {
 		if c.Nodes = 1; len(c.Machines) >= 3 {

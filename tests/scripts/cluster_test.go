@@ -119,6 +119,8 @@ func TestClusterRefuses(t *testing.T) {
 	b.refuse(t, "keys: has no folder node-1", "start", "--config", "run.yaml")
 	b.refuse(t, "--hosts none: there is no such file", "status", "--hosts", "none")
 	b.refuse(t, "twice:2: node-1: duplicate id", "status", "--hosts", "twice")
+	b.write(t, "crlf", "coordinator node-1 h1\r\n\r\nworker node-1 h1\r\n")
+	b.refuse(t, "crlf:3: node-1: duplicate id", "status", "--hosts", "crlf")
 	b.refuse(t, "evil:1: -oProxyCommand=reboot: must be an ssh destination", "status", "--hosts", "evil")
 	b.refuse(t, "role:1: boss: must be coordinator or worker", "status", "--hosts", "role")
 	b.refuse(t, "--set needs KEY=VALUE", "start", "--set", "name")
