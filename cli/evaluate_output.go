@@ -124,7 +124,8 @@ func (e *evaluation) printResults(term console.Terminal, asJSON bool) error {
 			row[i] = display.ReplaceUnprintable(row[i])
 		}
 	}
-	if fmt.Fprintln(term.Out); e.Positive != "" {
+	fmt.Fprintln(term.Out)
+	if e.Positive != "" {
 		fmt.Fprintln(term.Out, "positive class:", display.ReplaceUnprintable(e.Positive))
 	}
 	return display.PrintColumns(term.Out, matrix)

@@ -83,7 +83,8 @@ func startLaunch(ctx context.Context, term console.Terminal, l *launch.Launch, b
 	if err := b.Start(ctx); err != nil {
 		return err
 	}
-	if fmt.Fprintf(term.Out, "%s is started\n", l.Name); l.Traits().Subject != launch.Site {
+	fmt.Fprintf(term.Out, "%s is started\n", l.Name)
+	if l.Traits().Subject != launch.Site {
 		fmt.Fprintf(term.Out, "next: %s\n", l.FormatCommand("wait"))
 	}
 	return nil

@@ -11,7 +11,8 @@ type Gap struct {
 
 // The default of A matches the CO2 optimiser's scale, six times the running RMS of the step norm.
 var gapRuleKind = kind.Kind[Rule]{
-	Name: "gap", Doc: "1/(1 + a gap), where gap is the distance the model has moved, in typical steps (CO2, arXiv 2401.16265)", Default: Gap{A: 1. / 6},
+	Name: "gap", Default: Gap{A: 1. / 6},
+	Doc: "1/(1 + a gap), where gap is the distance the model has moved, in typical steps (weir's formula, after CO2, arXiv 2401.16265)",
 }
 
 // Factor implements Rule.

@@ -8,8 +8,8 @@ import (
 	"weir/problem/learn"
 )
 
-// requestMetric makes a run measure the sweep's metric on its training rows, although weir would guess
-// a test table for it. A run does that if its own config names the metric.
+// requestMetric makes sure that a run measures the sweep's metric, if that is a training metric. A run for
+// which weir has found a test table measures such a metric only if its config names it, so this sets checkpoint.best.
 func (c *Runner) requestMetric(cfg config.Config) config.Config {
 	p, isBuiltIn := cfg.Problem.Config.(learn.Config)
 	if !isBuiltIn || !strings.HasPrefix(c.Metric, "train_") || cfg.Checkpoint.Best != "" || cfg.Stop.Target.Metric == c.Metric {

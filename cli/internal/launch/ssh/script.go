@@ -38,7 +38,8 @@ func (s *Script) printStates(in inspection) (err error) {
 	}
 	for _, p := range in {
 		phase, sentence := in.describeProcess(p)
-		if fmt.Fprintln(s.Term.Out, launch.MaskLines(sentence)); phase > phaseFinished {
+		fmt.Fprintln(s.Term.Out, launch.MaskLines(sentence))
+		if phase > phaseFinished {
 			fmt.Fprintf(s.Term.Err, "cluster: see %s on %s\n", p.ID, p.Machine)
 			err = ErrReported
 		}
