@@ -60,7 +60,7 @@ type directConns struct {
 
 	mu         sync.Mutex
 	homeServer string // the server of the natsConn; empty while it is disconnected
-	homeSince time.Time
+	homeSince  time.Time
 	byNode     map[string]*directState
 }
 

@@ -41,7 +41,7 @@ type silenceDetector struct {
 	servers  []string                                       // the host:port of every server
 	probe    func(ctx context.Context, address string) bool // reports whether a server accepts a connection
 	log      *zap.Logger
-	stretch protocol.Stretch
+	stretch  protocol.Stretch
 	verdicts atomic.Uint64 // how often a server was found silent
 
 	mu        sync.Mutex

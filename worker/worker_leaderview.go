@@ -78,4 +78,6 @@ func (l *leaderView) recordNewestVersion(v protocol.Newest) {
 }
 
 // lengthen returns an interval or a timeout under the leader's stretch.
-func (l *leaderView) lengthen(d time.Duration) time.Duration { return protocol.Lengthen(l.heartbeat.Stretch, d) }
+func (l *leaderView) lengthen(d time.Duration) time.Duration {
+	return protocol.Lengthen(l.heartbeat.Stretch, d)
+}
