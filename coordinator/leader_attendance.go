@@ -83,11 +83,11 @@ func (a *attendance) recordHeartbeat(w *workerSession, h *protocol.Hello, isStar
 	}
 	switch {
 	case w.isDraining && a.cfg.waitsForRounds():
-		a.holdUntil = now + a.sessions.lease()
+		a.holdUntil = now + a.sessions.leaseDuration()
 	case w.isDraining || !a.isUnattended:
 	case w.joinedAt <= a.witnessDeadline || a.hasStopped || a.wasAttended && !a.cfg.waitsForRounds():
 		if a.endOutage(); len(a.held) > 0 {
-			a.holdUntil = now + a.sessions.lease()
+			a.holdUntil = now + a.sessions.leaseDuration()
 		}
 	case !a.returnedWorkers[w.name]: // a worker that keeps crashing does not prolong the pause
 		a.returnedWorkers[w.name], a.pauseDeadline = true, now+protocol.RestartTimeout

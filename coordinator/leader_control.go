@@ -90,7 +90,8 @@ func (l *leader[T]) proposeRetirement(ctx context.Context, client uint32) error 
 	case !isKnown:
 		return fmt.Errorf("%s %d", protocol.NoSuchClient, client)
 	case isPresent && !l.attendance.isAway(client):
-		return fmt.Errorf("cannot retire client %d while it is active: stop its worker first, and wait %v", client, l.sessions.lease())
+		return fmt.Errorf("cannot retire client %d while it is active: stop its worker first, and wait %v",
+			client, l.sessions.leaseDuration())
 	}
 	l.n.log.Info("operator requested retiring a client", zap.Uint32("client", client))
 	now := l.nextTimestamp()

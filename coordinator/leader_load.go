@@ -38,7 +38,7 @@ type fleetSummary struct {
 // fleetStretch is the protocol.Stretch of a term. Only the leader loop raises it.
 type fleetStretch struct{ maxWorkers atomic.Int64 }
 
-func (s *fleetStretch) raise(workers int) {
+func (s *fleetStretch) raiseForWorkers(workers int) {
 	s.maxWorkers.Store(max(s.maxWorkers.Load(), int64(workers)))
 }
 
@@ -46,7 +46,9 @@ func (s *fleetStretch) read() protocol.Stretch {
 	return protocol.ChooseStretch(int(s.maxWorkers.Load()))
 }
 
-func (s *fleetStretch) lengthen(d time.Duration) time.Duration { return protocol.Lengthen(s.read(), d) }
+func (s *fleetStretch) lengthenDuration(d time.Duration) time.Duration {
+	return protocol.LengthenDuration(s.read(), d)
+}
 
 const (
 	overloadHoldTime = protocol.HelloEvery // one sign of overload counts for this long

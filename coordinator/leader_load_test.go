@@ -39,7 +39,7 @@ func TestRepeatedHeartbeatVisitsNoOtherWorker(t *testing.T) {
 	check("a change", true, 5)
 	l.eventLoopCalls <- func() {}
 	check("a repeat before another call", true, 5)
-	l.sessions.leaseClock.now += l.sessions.stretch.lengthen(unresponsiveTimeout)
+	l.sessions.leaseClock.now += l.sessions.stretch.lengthenDuration(unresponsiveTimeout)
 	check("after a silence", true, 5)
 }
 

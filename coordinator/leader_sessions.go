@@ -164,11 +164,13 @@ func newSessionTable(cfg *Config, log *zap.Logger) *sessionTable {
 	}
 }
 
-// lease returns how long a worker may stay silent.
-func (t *sessionTable) lease() time.Duration { return t.stretch.lengthen(protocol.Lease) }
+// leaseDuration returns how long a worker may stay silent.
+func (t *sessionTable) leaseDuration() time.Duration {
+	return t.stretch.lengthenDuration(protocol.Lease)
+}
 
 // isInFirstLease reports whether the workers of the previous leader may still be reconnecting.
-func (t *sessionTable) isInFirstLease() bool { return t.leaseClock.now < t.lease() }
+func (t *sessionTable) isInFirstLease() bool { return t.leaseClock.now < t.leaseDuration() }
 
 // isConnected reports whether the worker of a client has joined this leader, and is staying.
 func (t *sessionTable) isConnected(client uint32) bool {
@@ -212,7 +214,7 @@ func (t *sessionTable) findShownHost(client uint32) *workerSession {
 
 // endSession makes the lease of a worker that has announced its exit expire now.
 func (t *sessionTable) endSession(w *workerSession) {
-	w.lastHeartbeat, w.leftGracefully = t.leaseClock.now-t.lease(), true
+	w.lastHeartbeat, w.leftGracefully = t.leaseClock.now-t.leaseDuration(), true
 }
 
 // scheduleDeparture makes a client leave the run at the next lease check.
@@ -222,7 +224,7 @@ func (t *sessionTable) scheduleDeparture(c clientLastSeen) {
 
 // isLeaseExpired reports whether w has sent no heartbeat for a whole lease period.
 func (t *sessionTable) isLeaseExpired(w *workerSession) bool {
-	return t.leaseClock.now-w.lastHeartbeat >= t.lease()
+	return t.leaseClock.now-w.lastHeartbeat >= t.leaseDuration()
 }
 
 // holdsName reports whether w still keeps another process from its name and clients. That process
@@ -233,7 +235,7 @@ func (t *sessionTable) holdsName(w *workerSession) bool {
 
 // isUnresponsive reports whether w has missed several heartbeats in a row.
 func (t *sessionTable) isUnresponsive(w *workerSession) bool {
-	return t.leaseClock.now-w.lastHeartbeat >= t.stretch.lengthen(unresponsiveTimeout)
+	return t.leaseClock.now-w.lastHeartbeat >= t.stretch.lengthenDuration(unresponsiveTimeout)
 }
 
 // hasSuccessor reports whether another session has the name or a client of one that has ended.
@@ -252,7 +254,7 @@ func (t *sessionTable) readDelays(w *workerSession) *protocol.Delays {
 // restoreSessionsLocked rebuilds the worker sessions from the replicated state at the start of a
 // term. Each session gets a fresh lease.
 func (t *sessionTable) restoreSessionsLocked(holders map[string]string) {
-	t.stretch.raise(max(len(holders), len(t.cfg.Workers)))
+	t.stretch.raiseForWorkers(max(len(holders), len(t.cfg.Workers)))
 	for _, name := range slices.Sorted(maps.Keys(holders)) {
 		t.workers[name] = &workerSession{
 			name: name, process: holders[name], windowCountAtHeartbeat: t.windowCountAtTermStart, isRestored: true,
@@ -328,7 +330,7 @@ func (t *sessionTable) removeExpiredSessionsLocked(run *ledger.Ledger, isFinishe
 		if w.leftGracefully || isFinished { // workers exit silently at the end, long before a large final snapshot is written
 			t.log.Info("worker left", zap.String("worker", name))
 		} else {
-			t.log.Warn("worker lost: no heartbeat for "+t.lease().String(), zap.String("worker", name),
+			t.log.Warn("worker lost: no heartbeat for "+t.leaseDuration().String(), zap.String("worker", name),
 				zap.Int("clients", len(w.clients)))
 		}
 		why := ""

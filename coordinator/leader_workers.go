@@ -158,8 +158,8 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 		w = &workerSession{name: h.Worker, process: h.Process}
 		l.sessions.workers[h.Worker] = w
 	}
-	l.sessions.stretch.raise(len(l.sessions.workers))
-	l.sessions.leaseClock.throttle.recordHeartbeat(len(l.sessions.workers), l.sessions.stretch.lengthen(protocol.HelloEvery))
+	l.sessions.stretch.raiseForWorkers(len(l.sessions.workers))
+	l.sessions.leaseClock.throttle.recordHeartbeat(len(l.sessions.workers), l.sessions.stretch.lengthenDuration(protocol.HelloEvery))
 	joining, wasPaused := len(l.sessions.joiningClients), l.attendance.isPaused()
 	returned := w.wasUnresponsive || l.sessions.isUnresponsive(w)
 	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.sessions.leaseClock.now, false, h.Step, h.Problem

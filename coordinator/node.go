@@ -374,7 +374,8 @@ func (n *node[T]) keepServingAfterRun(ctx context.Context) {
 	}
 	finished := map[string]bool{n.cfg.Node: true}
 	startTime := time.Now()
-	minTime := protocol.Lengthen(protocol.ChooseStretch(len(n.cfg.Workers)), minServeTimeAfterRun) // each asks for its last outcomes
+	// Each worker asks for its last outcomes.
+	minTime := protocol.LengthenDuration(protocol.ChooseStretch(len(n.cfg.Workers)), minServeTimeAfterRun)
 	for {
 		select {
 		case <-ctx.Done():

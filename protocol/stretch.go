@@ -17,5 +17,5 @@ func ChooseStretch(workers int) Stretch {
 	return Stretch(min(1+(workers-1)/workersPerStretch, maxStretch))
 }
 
-// Lengthen returns a duration under a stretch.
-func Lengthen[D ~int64](s Stretch, d D) D { return d * D(min(max(s, 1), maxStretch)) }
+// LengthenDuration returns a duration under a stretch.
+func LengthenDuration[D ~int64](s Stretch, d D) D { return d * D(min(max(s, 1), maxStretch)) }

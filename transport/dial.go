@@ -121,9 +121,9 @@ func (cfg DialConfig) options(c *natsConn, netDialer *dialer) ([]nats.Option, er
 		nats.ReconnectBufSize(-1),   // drop messages while disconnected: later they may be too large or outdated
 		nats.IgnoreAuthErrorAbort(), // a node may restart with other keys
 		nats.CustomReconnectDelay(backoffDelay),
-		nats.PingInterval(lengthen(cfg.Cluster, pingInterval)),
+		nats.PingInterval(lengthenDuration(cfg.Cluster, pingInterval)),
 		nats.MaxPingsOutstanding(maxMissedServerPings),
-		nats.Timeout(lengthen(cfg.Cluster, handshakeTimeout)),
+		nats.Timeout(lengthenDuration(cfg.Cluster, handshakeTimeout)),
 		nats.SetCustomDialer(netDialer),
 		nats.DisconnectErrHandler(c.onDisconnect),
 		nats.ReconnectHandler(c.onReconnect),

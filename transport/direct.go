@@ -97,7 +97,7 @@ func (d *directConns) setHomeServer(name string) {
 func (d *directConns) mayLeaveHomeServer() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return time.Since(d.homeSince) >= lengthen(d.cfg.Cluster, protocol.Lease)-protocol.Lease
+	return time.Since(d.homeSince) >= lengthenDuration(d.cfg.Cluster, protocol.Lease)-protocol.Lease
 }
 
 func (c *natsConn) Nodes() []string { return slices.Clone(c.direct.nodes) }
@@ -145,7 +145,7 @@ func (d *directConns) maintainConn(s *directState) {
 	ctx, disconnect := context.WithCancel(d.ctx)
 	defer disconnect()
 	select {
-	case <-time.After(lengthen(d.cfg.Cluster, drawDialDelay(len(d.cfg.Cluster.Workers)))):
+	case <-time.After(lengthenDuration(d.cfg.Cluster, drawDialDelay(len(d.cfg.Cluster.Workers)))):
 	case <-ctx.Done():
 	}
 	conn, err := d.dialNode(ctx, s.node, disconnect)

@@ -45,9 +45,9 @@ const (
 	handshakeTimeout      = 5 * time.Second // covers TLS and nkey authentication on busy machines
 )
 
-// lengthen returns an interval or a timeout of a worker's connection, under the stretch for a cluster's size.
-func lengthen(c config.Cluster, d time.Duration) time.Duration {
-	return protocol.Lengthen(protocol.ChooseStretch(len(c.Workers)), d)
+// lengthenDuration returns an interval or a timeout of a worker's connection, under the stretch for a cluster's size.
+func lengthenDuration(c config.Cluster, d time.Duration) time.Duration {
+	return protocol.LengthenDuration(protocol.ChooseStretch(len(c.Workers)), d)
 }
 
 // Server is a node's embedded NATS server.
@@ -153,9 +153,9 @@ func (cfg ServerConfig) options(t tlsConfigs) (*server.Options, error) {
 		MaxPending:      maxServerPendingBytes,
 		MaxSubs:         maxSubscriptions,
 		WriteDeadline:   writeDeadline,
-		PingInterval:    lengthen(cfg.Cluster, pingInterval),
+		PingInterval:    lengthenDuration(cfg.Cluster, pingInterval),
 		MaxPingsOut:     maxMissedWorkerPings,
-		AuthTimeout:     2 * lengthen(cfg.Cluster, handshakeTimeout).Seconds(),
+		AuthTimeout:     2 * lengthenDuration(cfg.Cluster, handshakeTimeout).Seconds(),
 		// Routes are retried once a second. Log the first failure, and then one an hour.
 		ConnectErrorReports:   3600,
 		ReconnectErrorReports: 3600,
@@ -183,7 +183,7 @@ func (cfg ServerConfig) options(t tlsConfigs) (*server.Options, error) {
 
 // requireAuth requires TLS with a known nkey from clients, and a node certificate from servers.
 func (cfg ServerConfig) requireAuth(opts *server.Options, t tlsConfigs) {
-	opts.TLS, opts.TLSConfig, opts.TLSTimeout = true, t.clients, lengthen(cfg.Cluster, handshakeTimeout).Seconds()
+	opts.TLS, opts.TLSConfig, opts.TLSTimeout = true, t.clients, lengthenDuration(cfg.Cluster, handshakeTimeout).Seconds()
 	opts.Cluster.TLSConfig, opts.Cluster.TLSTimeout = t.routes, handshakeTimeout.Seconds()
 	opts.Cluster.TLSPinnedCerts = cfg.Keys.Users.Certificates() // a reload also closes the routes of removed certificates
 	subjects := NewSubjects(cfg.Cluster.Run)

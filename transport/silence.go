@@ -126,7 +126,7 @@ func (d *silenceDetector) keepWatching(s *watchedServer) bool {
 
 func (d *silenceDetector) watchServer(address string, s *watchedServer) {
 	for waitingSince := time.Now(); d.keepWatching(s); {
-		time.Sleep(protocol.Lengthen(d.stretch, silenceCheckInterval))
+		time.Sleep(protocol.LengthenDuration(d.stretch, silenceCheckInterval))
 		l := d.readLinks(s)
 		if !l.isWaiting {
 			waitingSince = time.Now()

@@ -151,7 +151,8 @@ const minOutageDuration = 3 * time.Second
 // timeouts have grown meanwhile, to as much as ten seconds, and the whole run may be waiting.
 func (w *worker[T]) retryAfterOutage() {
 	now := time.Now()
-	if now.Sub(laterTime(w.leader.lastContact, w.downloader.reader.link.lastResponseTime())) < w.leader.lengthen(minOutageDuration) {
+	lastContact := laterTime(w.leader.lastContact, w.downloader.reader.link.lastResponseTime())
+	if now.Sub(lastContact) < w.leader.lengthenDuration(minOutageDuration) {
 		return
 	}
 	w.downloader.retryNow()

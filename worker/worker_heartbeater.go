@@ -83,7 +83,7 @@ func (h *heartbeater) countToCoverClients() int {
 // drawInterval returns the time until the next heartbeat. It has jitter under a stretch, since a failover
 // brings all workers into step.
 func (h *heartbeater) drawInterval() time.Duration {
-	interval := h.leader.lengthen(protocol.HelloEvery)
+	interval := h.leader.lengthenDuration(protocol.HelloEvery)
 	if interval > protocol.HelloEvery {
 		interval -= time.Duration(h.backoff.random.Int64N(int64(interval / 4)))
 	}
@@ -103,7 +103,7 @@ func (h *heartbeater) expedite() {
 // backOff delays the next heartbeat, unless expedite has asked for it.
 func (h *heartbeater) backOff() {
 	if now := time.Now(); h.nextAt.After(now) {
-		h.nextAt = now.Add(h.leader.lengthen(h.backoff.next()))
+		h.nextAt = now.Add(h.leader.lengthenDuration(h.backoff.next()))
 	}
 }
 

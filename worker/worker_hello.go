@@ -32,7 +32,8 @@ func (w *worker[T]) sendHeartbeat() {
 	}
 	g := &heartbeatExchange{sentAt: now, hello: w.buildHeartbeat(false)}
 	hello, subject := protocol.Encode(w.heartbeats.lists.ShortenHello(g.hello)), w.leader.subjects.Hello()
-	ctx, cancel := context.WithTimeout(w.ctx, w.leader.lengthen(min(minHeartbeatTimeout+4*w.heartbeats.roundTripTime, maxHeartbeatTimeout)))
+	timeout := min(minHeartbeatTimeout+4*w.heartbeats.roundTripTime, maxHeartbeatTimeout)
+	ctx, cancel := context.WithTimeout(w.ctx, w.leader.lengthenDuration(timeout))
 	w.heartbeats.cancelInFlight = cancel
 	w.goroutines.Go(func() {
 		defer cancel()

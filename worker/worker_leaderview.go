@@ -77,7 +77,7 @@ func (l *leaderView) recordNewestVersion(v protocol.Newest) {
 	}
 }
 
-// lengthen returns an interval or a timeout under the leader's stretch.
-func (l *leaderView) lengthen(d time.Duration) time.Duration {
-	return protocol.Lengthen(l.heartbeat.Stretch, d)
+// lengthenDuration returns an interval or a timeout under the leader's stretch.
+func (l *leaderView) lengthenDuration(d time.Duration) time.Duration {
+	return protocol.LengthenDuration(l.heartbeat.Stretch, d)
 }
