@@ -115,7 +115,8 @@ func (o predictionOutput) writeCSV(out io.Writer) error {
 		}
 		err = write(cells)
 	}
-	if w.Flush(); err == nil {
+	w.Flush()
+	if err == nil {
 		err = w.Error()
 	}
 	return err

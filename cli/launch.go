@@ -254,7 +254,8 @@ func (c *launchRunFlags) planRun(
 	if project, err = packLaunchedRun(c.Config, cfg, *s); err != nil {
 		return cfg, p, project, err
 	}
-	if describeLaunchedRun(term, cfg); project.Warning != "" {
+	describeLaunchedRun(term, cfg)
+	if project.Warning != "" {
 		fmt.Fprintf(term.Err, "weir: warning: %s\n", project.Warning)
 	}
 	// Results may depend on the threads, so they are a key of the config, and follow from no flag.

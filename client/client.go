@@ -315,7 +315,8 @@ func (c *Client[T]) returnToResidual(u *Update, o protocol.Outcome) (returned in
 	}
 	err = c.Codec.Return(c.Memory, collectFrames(returning)...)
 	if o.Reason == ledger.TooLarge && !c.Debts {
-		if c.Memory.Refused(); c.Ordinary {
+		c.Memory.Refused()
+		if c.Ordinary {
 			c.Codec.Insist(c.Memory)
 		}
 		return 0, err

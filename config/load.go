@@ -85,7 +85,8 @@ func New(sets ...string) (Config, error) { return load("", nil, sets) }
 func ParseStored(text []byte) (Config, error) {
 	file, stored := readConfigSource(storedConfigName, text)
 	count, isUnbounded := file.values["clients.count"], stored.isUnboundedSimulation(file.values)
-	if file.dropDefaults(stored); file.values.has("clients.file") && count.node != nil {
+	file.dropDefaults(stored)
+	if file.values.has("clients.file") && count.node != nil {
 		file.values["clients.count"] = count
 	}
 	c, r := resolve(storedConfigName, file.values)
@@ -206,7 +207,8 @@ func (c Config) Accepts(set string) bool {
 	given, change := maps.Clone(before), parseSetFlag(set)
 	faults := append(change.errs, given.merge(change)...)
 	next, r := resolve("", given)
-	if r.checkUnknownKeys(allKeys()); len(faults)+len(r.errs) > 0 {
+	r.checkUnknownKeys(allKeys())
+	if len(faults)+len(r.errs) > 0 {
 		return false
 	}
 	if given.removeKeysOfReplacedKinds(next, before) {

@@ -126,7 +126,8 @@ func (l *leader[T]) run(ctx context.Context) error {
 	l.observer.hasResumedRun = needsResume
 	l.subjects = n.subjects.WithRun(n.runID())
 	l.withLockedState(func(s *replica.State[T]) {
-		if l.restoreExclusionsLocked(s); s.Ledger.Started() {
+		l.restoreExclusionsLocked(s)
+		if s.Ledger.Started() {
 			l.attendance.beginTerm(needsResume || len(s.Holders) == 0 || s.Ledger.Stopped() != "")
 			l.isClockPaused, l.lastTimestamp = l.attendance.isPaused(), s.Time
 		}
@@ -229,7 +230,8 @@ func (l *leader[T]) loop(ctx context.Context) error {
 func (l *leader[T]) runCalls(call func()) (needsIteration bool) {
 	for queued := len(l.eventLoopCalls); ; queued-- {
 		l.wasRepeatedHeartbeat = false
-		if call(); !l.wasRepeatedHeartbeat || queued == 0 {
+		call()
+		if !l.wasRepeatedHeartbeat || queued == 0 {
 			return !l.wasRepeatedHeartbeat
 		}
 		call = <-l.eventLoopCalls

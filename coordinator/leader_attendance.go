@@ -86,7 +86,8 @@ func (a *attendance) recordHeartbeat(w *workerSession, h *protocol.Hello, isStar
 		a.holdUntil = now + a.sessions.leaseDuration()
 	case w.isDraining || !a.isUnattended:
 	case w.joinedAt <= a.witnessDeadline || a.hasStopped || a.wasAttended && !a.cfg.waitsForRounds():
-		if a.endOutage(); len(a.held) > 0 {
+		a.endOutage()
+		if len(a.held) > 0 {
 			a.holdUntil = now + a.sessions.leaseDuration()
 		}
 	case !a.returnedWorkers[w.name]: // a worker that keeps crashing does not prolong the pause

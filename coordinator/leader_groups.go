@@ -227,7 +227,8 @@ func (t *groupTable[T]) newRegistration(g *group[T]) ledger.Command {
 // planPresenceLocked returns the commands by which groups leave and return. Leaving voids a
 // group's round, so a complete group whose round cannot finish leaves too, and returns next time.
 func (t *groupTable[T]) planPresenceLocked(s *replica.State[T]) (commands []ledger.Command) {
-	if t.sessions.missingClientCount.Store(0); t.attendance.isUnattended {
+	t.sessions.missingClientCount.Store(0)
+	if t.attendance.isUnattended {
 		return nil
 	}
 	for id := range uint32(s.Ledger.Clients()) {

@@ -204,7 +204,8 @@ func (q *updateQueue[T]) proposeBatch(ctx context.Context, later []timestampedUp
 func (q *updateQueue[T]) proposeIndividually(ctx context.Context, updates []timestampedUpdate) error {
 	for _, u := range updates {
 		err := q.proposeEarlyFrames(ctx, u.update, func() error { return q.serveWhileLogIsBusy(ctx) })
-		if q.bufferQuota.release(u.update); err != nil {
+		q.bufferQuota.release(u.update)
+		if err != nil {
 			return err
 		}
 		for _, e := range u.logEntries(u.timestamp, &q.cfg.Run) {

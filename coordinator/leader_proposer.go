@@ -47,7 +47,8 @@ func newBatchProposer(propose func(raft.Log) raft.ApplyFuture) *batchProposer {
 // add appends entries to the pending batch, and sends the batch whenever it is full.
 func (p *batchProposer) add(ctx context.Context, entries ...replica.Entry) error {
 	for _, e := range entries {
-		if p.appendEntry(e); p.largeFrame == nil && len(p.batch) < fullBatchBytes {
+		p.appendEntry(e)
+		if p.largeFrame == nil && len(p.batch) < fullBatchBytes {
 			continue
 		}
 		if err := p.sendBatch(ctx); err != nil {

@@ -61,7 +61,8 @@ func (r *ruleRunner[T]) run(ctx context.Context) {
 			next, state, failure := program.Combine(*w)
 			answer, err = replica.Answer(next, state), failure
 		}
-		if r.busy.AddSince(began); ctx.Err() != nil {
+		r.busy.AddSince(began)
+		if ctx.Err() != nil {
 			return
 		}
 		if err != nil {

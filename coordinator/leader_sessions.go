@@ -334,7 +334,8 @@ func (t *sessionTable) removeExpiredSessionsLocked(run *ledger.Ledger, isFinishe
 				zap.Int("clients", len(w.clients)))
 		}
 		why := ""
-		if delete(t.workers, name); w.isDraining && !(t.cfg.AwaitsWorkers && t.cfg.hasFixedDurations()) {
+		delete(t.workers, name)
+		if w.isDraining && !(t.cfg.AwaitsWorkers && t.cfg.hasFixedDurations()) {
 			why = ledger.LeftStopped
 		}
 		for _, client := range w.clients {

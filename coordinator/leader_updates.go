@@ -169,7 +169,8 @@ func (q *updateQueue[T]) timestampAndPropose(ctx context.Context, u *update) err
 	}
 	now := q.loop.nextTimestampFrom(q.lastUpdateTimestamp + minUpdateSpacing)
 	q.lastUpdateTimestamp = now
-	if q.recordArrival(u, now); !shouldQueue {
+	q.recordArrival(u, now)
+	if !shouldQueue {
 		return q.flushAndPropose(ctx, u.logEntries(now, &q.cfg.Run)...)
 	}
 	queued := *u // the copy takes over the buffer and the quota, which the caller would otherwise release

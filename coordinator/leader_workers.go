@@ -184,7 +184,8 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	w.clients = slices.DeleteFunc(w.clients, h.Covers)
 	for _, m := range h.Clients {
 		w.clients = append(w.clients, m.Client)
-		if l.sessions.clientHosts.set(m.Client, w); !h.Leaving {
+		l.sessions.clientHosts.set(m.Client, w)
+		if !h.Leaving {
 			delete(l.sessions.withdrawals, m.Client)
 		}
 		l.sessions.lastDownloadRoundByClient[m.Client] = m.Held
@@ -206,7 +207,8 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 		}
 		s.Clients = append(s.Clients, state.Note(m.Client))
 	}
-	if l.recordWithdrawalsLocked(state, w, h); l.groups != nil {
+	l.recordWithdrawalsLocked(state, w, h)
+	if l.groups != nil {
 		s.Clients = l.groups.renewMemberLocked(state, h)
 	}
 	isRepeat := w.repeats.recordHeartbeat(*h) && !returned &&

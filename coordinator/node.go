@@ -304,7 +304,8 @@ func (n *node[T]) serve(ctx context.Context) error {
 	if err := n.status.runStartupStep("is reading its snapshot", start); err != nil {
 		return cmp.Or(shutdownError(ctx), err) // raft's own error does not say why the snapshot was refused
 	}
-	if close(n.raftStarted); n.cfg.receiveStatus != nil {
+	close(n.raftStarted)
+	if n.cfg.receiveStatus != nil {
 		n.cfg.receiveStatus(n.status)
 	}
 	select {

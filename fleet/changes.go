@@ -59,7 +59,8 @@ func (m *Machines) hypotheticalChange(name string, edit func(i int, c *Machine))
 		c := &changed.Clients[i]
 		c.Rounds = slices.Clone(c.Rounds)
 		old := c.typicalRoundSeconds()
-		if edit(i, c); c.Cycle > 0 {
+		edit(i, c)
+		if c.Cycle > 0 {
 			c.Cycle = max(1e-9, c.Cycle+c.typicalRoundSeconds()-old)
 		}
 	}

@@ -216,7 +216,8 @@ func (c *parser) parseMachine(m *Machine) bool {
 	if c.consume("worker: ") {
 		ok = c.parseName(&m.Worker) && c.consume(", ")
 	}
-	if number("cycle: ", &m.Cycle); m.Cycle != 0 {
+	number("cycle: ", &m.Cycle)
+	if m.Cycle != 0 {
 		ok = ok && c.consume(", ")
 	}
 	if ok && c.consume("samples: ") {

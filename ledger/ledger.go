@@ -129,7 +129,8 @@ func (l *Ledger) Apply(c Command) *Decision {
 	case Register:
 		l.registerClient(c)
 	case Start:
-		if l.start(c.Time); l.config.Stop.AtStart {
+		l.start(c.Time)
+		if l.config.Stop.AtStart {
 			l.stop(d, StoppedAfterEvaluation)
 		}
 	case Admit:

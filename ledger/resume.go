@@ -27,7 +27,8 @@ func (l *Ledger) ResumeAfterFailure(stop Bounds, now int64) *Decision {
 	if l.synchronous && len(l.windowUpdates) == 0 { // the clients that have failed join the open round again
 		l.windowOpenTime = now
 	}
-	if l.cancelStaleRounds(&l.decision); !l.synchronous || len(l.windowUpdates) == 0 {
+	l.cancelStaleRounds(&l.decision)
+	if !l.synchronous || len(l.windowUpdates) == 0 {
 		l.assignRounds(&l.decision, now)
 	}
 	return &l.decision

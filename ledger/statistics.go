@@ -64,7 +64,8 @@ func (m *Model[T]) checkStatistics(frames []compress.Frame) Reason {
 	}
 	if m.averagesStatistics() {
 		change := m.readStatistics(statistics)
-		if vec.Sub(change, change, m.Statistics()); !isFinite(float64(T(vec.Norm2(change)))) {
+		vec.Sub(change, change, m.Statistics())
+		if !isFinite(float64(T(vec.Norm2(change)))) {
 			return NotFinite
 		}
 	}

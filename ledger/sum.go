@@ -76,7 +76,8 @@ func (s *windowSum[T]) materialise() []T {
 // resetToZero sets the sum to zero and returns it. The caller may modify it.
 func (s *windowSum[T]) resetToZero() []T {
 	s.dropDeferred()
-	if s.ensureWritable(); s.hasDenseSum {
+	s.ensureWritable()
+	if s.hasDenseSum {
 		vec.Clear(s.denseSum)
 	}
 	return s.materialise()

@@ -45,7 +45,8 @@ func (s *Series) AddEvaluation(version uint64, v float64, isPartial bool) {
 	if s.N == 0 {
 		best = math.NaN()
 	}
-	if s.Add(version, v); isPartial {
+	s.Add(version, v)
+	if isPartial {
 		s.Best, s.BestAt, s.Since, s.LastPartial = best, bestAt, since, s.N
 		s.HasInitial = s.HasInitial && version > 0
 	}

@@ -206,7 +206,8 @@ func DecodeAdmission(b []byte) (a Admission, err error) {
 		Waited: int64(r.Uint64()), Computed: int64(r.Uint64()), Blocked: int64(r.Uint64()), Downloaded: int(r.Uint64()),
 		Returned: int(r.Uint64()), Logged: int64(r.Uint64()),
 	}
-	if a.readWaits(&r); r.Failed || metrics.CheckReported() != nil {
+	a.readWaits(&r)
+	if r.Failed || metrics.CheckReported() != nil {
 		return a, ErrEntry
 	}
 	a.Frame = r.Rest

@@ -80,7 +80,8 @@ func (c *TargetTracker) Add(v record.VersionRow) {
 	if !measured || v.Version == 0 { // like stop.target, ignore the initial model
 		return
 	}
-	if c.series.Add(v.Version, value); c.series.N < c.windowSize {
+	c.series.Add(v.Version, value)
+	if c.series.N < c.windowSize {
 		return
 	}
 	c.Last = c.series.Mean(c.windowSize)

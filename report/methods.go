@@ -70,7 +70,8 @@ func (l loadedRun) describeLocalWork() string {
 	if steps == nil {
 		return text + "."
 	}
-	if slices.Sort(steps); steps[0] == steps[len(steps)-1] {
+	slices.Sort(steps)
+	if steps[0] == steps[len(steps)-1] {
 		return text + " of " + plural(uint64(steps[0]), "step") + "."
 	}
 	return fmt.Sprintf("%s of %d to %d steps; the median is %d.", text, steps[0], steps[len(steps)-1], steps[len(steps)/2])

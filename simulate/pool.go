@@ -86,7 +86,8 @@ func (b *workspace[T]) encodeUnlessPipelined(f *flight[T], delta []T) {
 	if f.rawUpdate != nil {
 		return
 	}
-	if b.validate(f, delta); f.err == nil {
+	b.validate(f, delta)
+	if f.err == nil {
 		b.encode(f, delta)
 	}
 }

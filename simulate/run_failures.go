@@ -101,7 +101,8 @@ func (r *run[T]) removeIfExcluded(id uint32) error {
 func (r *run[T]) readmitClients() error {
 	for _, id := range slices.Sorted(maps.Keys(r.roster.Row)) {
 		isExcluded := r.roster.IsExcluded(id)
-		if delete(r.roster.Row, id); !isExcluded {
+		delete(r.roster.Row, id)
+		if !isExcluded {
 			continue
 		}
 		r.rounds.resetClient(id)
@@ -139,7 +140,8 @@ func (t *tally) recordLastRound(client uint32, seq uint64) {
 // dropEmptyRound ends a round for which the client's script had no step left.
 func (r *run[T]) dropEmptyRound(id uint32) error {
 	seq := r.rounds.dropEmptyRound(id)
-	if r.counters.recordLastRound(id, seq-1); !r.isExhausted(id) { // an earlier update is still on its way
+	r.counters.recordLastRound(id, seq-1)
+	if !r.isExhausted(id) { // an earlier update is still on its way
 		return nil
 	}
 	return r.removeExhaustedClient(id)

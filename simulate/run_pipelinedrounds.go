@@ -261,7 +261,8 @@ func (r *pipelinedRounds[T]) receivePipelinedUpdate(id uint32) error {
 	p := r.pipelines[id]
 	i := slices.IndexFunc(p.outbox, func(f *flight[T]) bool { return !f.hasArrived })
 	if p.Paced {
-		if r.startPipelinedRound(id); i < 0 || p.outbox[i].arrivalTime > r.timeline.now {
+		r.startPipelinedRound(id)
+		if i < 0 || p.outbox[i].arrivalTime > r.timeline.now {
 			return r.deliverAwaitedUpdate(id)
 		}
 	}

@@ -245,7 +245,8 @@ func (r *plainRounds[T]) reencodeAfterReset(f *flight[T]) {
 	if r.clients.memoryEpoch(f.client) == 0 {
 		return
 	}
-	if r.pool.wait(f); f.err == nil && r.clients.clearFeedbackIfMemoryReset(f) {
+	r.pool.wait(f)
+	if f.err == nil && r.clients.clearFeedbackIfMemoryReset(f) {
 		r.pool.releaseBuffer(f)
 		f.rollbackMemory = nil
 		r.pool.submit(f)

@@ -32,7 +32,8 @@ func startSelectionCaller(ctx context.Context, cfg config.Config, on problem.Mac
 
 // awaitProgram returns when the program is ready. The run's problem may be that program.
 func (s *selectionCaller) awaitProgram(ctx context.Context, cfg config.Config, on problem.Machine, opened any) error {
-	if s.starting.Wait(); s.program == nil && s.err == nil {
+	s.starting.Wait()
+	if s.program == nil && s.err == nil {
 		s.program, s.err = config.OpenSelector(ctx, cfg, on, opened)
 		s.isShared = len(on.Attached) > 0 && any(s.program) == opened
 	}
@@ -40,7 +41,8 @@ func (s *selectionCaller) awaitProgram(ctx context.Context, cfg config.Config, o
 }
 
 func (s *selectionCaller) close() {
-	if s.starting.Wait(); s.program != nil && !s.isShared {
+	s.starting.Wait()
+	if s.program != nil && !s.isShared {
 		problem.Close(s.program) //nolint:errcheck // the run already has all its results
 	}
 	s.program = nil

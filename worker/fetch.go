@@ -102,7 +102,8 @@ func (l *downloadLink) expireRequests() {
 // recordFailure adapts the link to a request that failed after time t. Timeouts during an outage
 // say nothing about the link's speed, so the timeout returns to its minimum afterwards.
 func (l *downloadLink) recordFailure(err error, t time.Duration) {
-	if l.recordPiece(0, t); errors.Is(err, errSentDuringOutage) {
+	l.recordPiece(0, t)
+	if errors.Is(err, errSentDuringOutage) {
 		l.avgPieceTime = 0
 	}
 }

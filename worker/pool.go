@@ -148,7 +148,8 @@ func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator
 			if wanted {
 				t.err = p.encodeAndSave(ctx, encoder, t, o, delta)
 			}
-			if p.vectors.put(delta); wanted {
+			p.vectors.put(delta)
+			if wanted {
 				p.results <- t
 			}
 		}

@@ -60,7 +60,8 @@ func (s *stripedDownload) recordResult(a *pieceResult) {
 	case a.err != nil || len(a.bytes) == 0:
 		n.recordFailure(a.err)
 	default:
-		if n.recordPiece(a.took); a.request.isStripe {
+		n.recordPiece(a.took)
+		if a.request.isStripe {
 			s.senders[n.name] = true
 		}
 	}

@@ -122,7 +122,8 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		return g.err
 	case g.err != nil:
 		w.heartbeats.lists.Reset()
-		if w.heartbeats.backOff(); w.leader.lastBusyTime.Before(g.sentAt) { // another server would not answer sooner
+		w.heartbeats.backOff()
+		if w.leader.lastBusyTime.Before(g.sentAt) { // another server would not answer sooner
 			w.heartbeats.recordMissed(g.err)
 		}
 		return nil

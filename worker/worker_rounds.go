@@ -146,7 +146,8 @@ func (w *worker[T]) handleJobResult(t *roundJob[T]) error {
 			return w.advanceClient(c)
 		}
 		w.emulator.countOverlap(c, t)
-		if c.recordSpeed(t); t.masked.pending != nil {
+		c.recordSpeed(t)
+		if t.masked.pending != nil {
 			return w.beginOffer(c, t)
 		}
 		w.requestEncoding(c, t)

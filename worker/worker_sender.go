@@ -193,7 +193,8 @@ func (s *sender[T]) nextFrame() (outgoingFrame, chan<- outgoingFrame) {
 func (s *sender[T]) recordFrameSent() error {
 	c, now := s.queue[0], time.Now()
 	if c.awaitsGrant() {
-		if c.grant.recordRequest(); c.grant.unanswered%(resendsBeforeFailover+1) == 0 && !transport.IsTransmitting(s.leaderConn()) {
+		c.grant.recordRequest()
+		if c.grant.unanswered%(resendsBeforeFailover+1) == 0 && !transport.IsTransmitting(s.leaderConn()) {
 			s.leaderConn().SwitchServer()
 		}
 		s.wakeups.wakeClientAt(c, c.grant.requestAt)

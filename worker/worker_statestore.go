@@ -64,7 +64,8 @@ func (s *stateStore) prune(best, evaluated uint64) {
 	undecided := slices.DeleteFunc(record.VersionsWithStates(s.dir), func(version uint64) bool {
 		return kept(version) || version+1 < evaluated
 	})
-	if slices.Sort(undecided); evaluated == 0 {
+	slices.Sort(undecided)
+	if evaluated == 0 {
 		undecided = undecided[max(0, len(undecided)-maxBestCandidateVersions):]
 	}
 	needed := func(version uint64) bool { return kept(version) || slices.Contains(undecided, version) }

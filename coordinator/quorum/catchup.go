@@ -59,7 +59,8 @@ func (b *backlog) takeRequest() *raft.AppendEntriesRequest {
 		n++
 	}
 	r.Entries, b.rest.Entries = slices.Clone(r.Entries[:n]), r.Entries[n:]
-	if fillRequest(&r, b.log); len(r.Entries) > 0 {
+	fillRequest(&r, b.log)
+	if len(r.Entries) > 0 {
 		last := r.Entries[len(r.Entries)-1]
 		b.rest.PrevLogEntry, b.rest.PrevLogTerm = last.Index, last.Term
 	}

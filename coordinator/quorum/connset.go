@@ -25,7 +25,8 @@ func (c *trackedConn) Close() error {
 
 func (s *connSet) trackConn(conn net.Conn) net.Conn {
 	c := &trackedConn{conn, s}
-	if s.open.Store(c, nil); s.isClosed.Load() {
+	s.open.Store(c, nil)
+	if s.isClosed.Load() {
 		c.Close()
 	}
 	return c

@@ -31,7 +31,8 @@ func (c *Counts) Metrics() iter.Seq2[string, float64] {
 		for other := range row {
 			actual, predicted = actual+float64(row[other]), predicted+float64(c.Confusion[other][class])
 		}
-		if balanced.add(correct / actual); len(row) == 2 && (class == 0) != c.IsFirstPositive {
+		balanced.add(correct / actual)
+		if len(row) == 2 && (class == 0) != c.IsFirstPositive {
 			continue
 		}
 		f1.add(2 * correct / (actual + predicted))

@@ -90,7 +90,8 @@ func (s *search) addModule(roots []string, name string) {
 	for _, path := range roots {
 		for part := range strings.SplitSeq(name, ".") {
 			path = filepath.Join(path, part)
-			if s.addFile(path + ".py"); !hasEntry(path, ".") {
+			s.addFile(path + ".py")
+			if !hasEntry(path, ".") {
 				break
 			}
 			s.addFile(filepath.Join(path, "__init__.py"))

@@ -86,7 +86,8 @@ func (release030Scale) freshWeight(a *Account, step float64) float64 {
 func (r release030Scale) observeModel(a *Account, m Model) {
 	a.observeSlowPart(m)
 	a.release030.displacement = m.MeasureDisplacement()
-	if m.AddStepToPeriod(); a.endsPeriod {
+	m.AddStepToPeriod()
+	if a.endsPeriod {
 		cosine, norm := m.FinishPeriod()
 		r.approachTarget(a, cosine, a.release030.recordPeriodNorm(norm))
 	}

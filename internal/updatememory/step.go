@@ -52,7 +52,8 @@ func (adaptiveScale) freshWeight(a *Account, step float64) float64 {
 
 func (r adaptiveScale) observeModel(a *Account, m Model) {
 	a.observeSlowPart(m)
-	if m.AddStepToPeriod(); a.endsPeriod {
+	m.AddStepToPeriod()
+	if a.endsPeriod {
 		cosine, _ := m.FinishPeriod()
 		r.adaptScale(a, cosine)
 	}

@@ -179,7 +179,8 @@ func (p plotArea) locateAll(xs, ys []float64) (points []point) {
 
 func (p plotArea) drawBand(out surface, curve int, s Series) {
 	low := p.locateAll(s.X, s.Low)
-	if slices.Reverse(low); len(low) > 1 {
+	slices.Reverse(low)
+	if len(low) > 1 {
 		out.fillPolygon(append(p.locateAll(s.X, s.High), low...), choosePen(curve).color, 0.15)
 	}
 }

@@ -164,7 +164,8 @@ func (s *server) addServersToRaft(ctx context.Context) {
 		case <-changed:
 		}
 		cancel()
-		if all.Wait(); ctx.Err() != nil {
+		all.Wait()
+		if ctx.Err() != nil {
 			return
 		}
 	}

@@ -70,7 +70,8 @@ func queryFlowerAppPlan(dir string, trainer program.Config, r flowerPlanRequest)
 	if err != nil {
 		return nil, nil, err
 	}
-	if flowerPlanCache.Store(key, s.Plan); s.Plan.Address == "" {
+	flowerPlanCache.Store(key, s.Plan)
+	if s.Plan.Address == "" {
 		s.Close()
 		return s.Plan, nil, nil
 	}

@@ -29,7 +29,8 @@ func (LoggedSelection) New() selection.Selector { return nil }
 
 // Select implements selection.Program.
 func (s LoggedSelection) Select(r *selection.Request) (picks []selection.Pick, state []byte, err error) {
-	if time.Sleep(s.Delay); s.FailsFrom != nil && s.FailsFrom.Load()-1 < r.Version {
+	time.Sleep(s.Delay)
+	if s.FailsFrom != nil && s.FailsFrom.Load()-1 < r.Version {
 		return nil, nil, errors.New("typo")
 	}
 	for id, isIdle := range r.Column(selection.IdleColumn) {

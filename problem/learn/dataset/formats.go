@@ -202,7 +202,8 @@ func (f *dataFrame) parseTable(path string, text table.Source, textColumns func(
 			return nil, err
 		}
 	}
-	if f.addPartitionColumns(file, path); f.Categories == Columns {
+	f.addPartitionColumns(file, path)
+	if f.Categories == Columns {
 		file.Categorical = append(file.Categorical, f.partitionColumns...)
 	}
 	// A model that takes a column as a number was trained by a reader that did so.

@@ -105,7 +105,8 @@ func (s *standardiser) forEachSample(tables []*tableFile, visit func(x []float64
 					continue
 				}
 				part := x[c.firstFeatureIndex : c.firstFeatureIndex+len(c.categories)]
-				if clear(part); v != v {
+				clear(part)
+				if v != v {
 					for j := range part {
 						part[j] = v
 					}

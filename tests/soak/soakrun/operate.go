@@ -87,7 +87,8 @@ func (c *cluster) changeNodePorts(_ context.Context, node string, _ *rand.Rand) 
 	n := &c.topology.Nodes[slices.Index(c.nodes, node)]
 	n.Raft, n.Routes = n.Raft+1, n.Routes+1
 	c.writeClusterFile(c.topology.Workers)
-	if c.restart(node); c.Before != "" {
+	c.restart(node)
+	if c.Before != "" {
 		c.restart(c.nodes...)
 	}
 }

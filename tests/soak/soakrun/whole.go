@@ -26,7 +26,8 @@ func (c *cluster) injectAndRecover(ctx context.Context, f fault, r *rand.Rand) {
 	if f.losesClientState {
 		name = c.workerThatLostState()
 	}
-	if c.inject(ctx, f, name, !nodes, r); !nodes {
+	c.inject(ctx, f, name, !nodes, r)
+	if !nodes {
 		return
 	}
 	began := time.Now()
@@ -53,7 +54,8 @@ func (c *cluster) inject(ctx context.Context, f fault, name string, ofWorkers bo
 		defer c.workerFaultMu.Unlock()
 	}
 	c.logFault(f.name, name)
-	if f.inject(c, ctx, name, r); ofWorkers {
+	f.inject(c, ctx, name, r)
+	if ofWorkers {
 		c.restartExitedProcesses(f, c.workers)
 	}
 }

@@ -71,7 +71,8 @@ func (k *backend) withWorkerClaims(ctx context.Context, workers []string, needsG
 	for _, id := range workers {
 		p := m.newPod(readerRole, idleArgs...)
 		p.projectDir = ""
-		if p.useClaim(k.nameClaim(id)); needsGPUs {
+		p.useClaim(k.nameClaim(id))
+		if needsGPUs {
 			p.requestResources(fmt.Sprint(k.Needs.CPUs), k.Needs.WorkerMemory, k.Needs.GPUs)
 		}
 		m.addWorkerClaim(id)

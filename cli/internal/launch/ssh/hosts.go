@@ -211,7 +211,8 @@ func (h *Hosts) visitMachines(processes []Process, out io.Writer, visit func(mac
 	groups := groupByMachine(processes)
 	errs, outputs := make([]error, len(groups)), make([]bytes.Buffer, len(groups))
 	var visits errgroup.Group
-	if visits.SetLimit(maxConnections); h.IsDryRun {
+	visits.SetLimit(maxConnections)
+	if h.IsDryRun {
 		visits.SetLimit(1)
 	}
 	for i, own := range groups {

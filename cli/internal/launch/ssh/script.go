@@ -84,7 +84,8 @@ func (s *Script) Wait(ctx context.Context, formatProgress func(web.Status) strin
 			}
 			return true, nil
 		}
-		if notes.PrintNew(lost...); time.Since(lastLine) > launch.MaxWaitInterval {
+		notes.PrintNew(lost...)
+		if time.Since(lastLine) > launch.MaxWaitInterval {
 			lastLine = time.Now()
 			if status := s.readStatus(ctx, in); status != nil {
 				notes.PrintNew(append(lost, attendance.TakeNotices(status, time.Now())...)...)

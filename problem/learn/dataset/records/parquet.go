@@ -68,7 +68,8 @@ func OpenParquet(content []byte) (_ *File, err error) {
 	names, err := p.assignColumns()
 	f := &File{Names: names, Rows: func(visit func(int, []string) error) error { return p.scanCells(len(names), visit) }}
 	f.useDeclaredTypes = func(findsCategories bool) (err error) {
-		if p.useFloat16(); findsCategories {
+		p.useFloat16()
+		if findsCategories {
 			f.Categorical, err = p.findCategoricalColumns(columns)
 		}
 		return err
