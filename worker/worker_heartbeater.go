@@ -115,7 +115,7 @@ func (h *heartbeater) handleNameCollision(holder string) error {
 	case h.nameTakenSince.IsZero():
 		h.nameTakenSince = now
 		h.cfg.Log.Warn("another process holds this worker's name; waiting for its lease to expire", zap.String("why", holder))
-	case now.Sub(h.nameTakenSince) > protocol.Lease+2*minHeartbeatTimeout:
+	case now.Sub(h.nameTakenSince) > h.leader.lengthenDuration(protocol.Lease+2*minHeartbeatTimeout):
 		return &RefusedError{h.cfg.Name, holder + ", which is still running; stop it, or give this worker its own name and clients"}
 	}
 	return nil

@@ -50,3 +50,21 @@ func TestHeartbeaterExpeditesAllClients(t *testing.T) {
 		}
 	})
 }
+
+// The replacement of a dead worker outwaits its lease, which lasts 40 s among a thousand workers.
+func TestANameCollisionOutlastsTheLease(t *testing.T) {
+	for workers, lease := range map[int]time.Duration{4: 10 * time.Second, 1000: 40 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			h := heartbeater{
+				cfg: &Config{Log: zap.NewNop()}, leader: &leaderView{heartbeat: protocol.Beat{Stretch: protocol.ChooseStretch(workers)}},
+			}
+			began := time.Now()
+			for h.handleNameCollision("another process") == nil {
+				time.Sleep(time.Second)
+			}
+			if waited := time.Since(began); waited <= lease || waited > 2*lease {
+				t.Errorf("one of %d workers gave up after %v, with a lease of %v", workers, waited, lease)
+			}
+		})
+	}
+}

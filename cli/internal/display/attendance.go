@@ -66,7 +66,8 @@ func (k *workerAttendance) recordStatus(w web.WorkerStatus, s *web.Status, now t
 		k.goneSince = now
 	}
 	// A new leader lists every worker as gone until its first heartbeat.
-	hasExpired := k.leader == s.Leader && !isRestarting || now.Sub(k.goneSince) >= protocol.Lease
+	lease := protocol.LengthenDuration(protocol.ChooseStretch(len(s.Workers)), time.Duration(protocol.Lease))
+	hasExpired := k.leader == s.Leader && !isRestarting || now.Sub(k.goneSince) >= lease
 	if k.isAnnounced || !hasExpired {
 		return ""
 	}

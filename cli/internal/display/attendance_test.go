@@ -1,6 +1,7 @@
 package display
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +40,21 @@ func TestAWorkerWhoseClientsHaveMovedIsNotMissed(t *testing.T) {
 		s := web.Status{Workers: workers, States: map[string]int{"working": 2, "absent": absent}}
 		if got := new(Attendance).TakeNotices(&s, time.Unix(1, 0)); len(got) != absent {
 			t.Errorf("%d absent clients: %q", absent, got)
+		}
+	}
+}
+
+func TestAThousandWorkersHaveTheirLeaseToFindANewLeader(t *testing.T) {
+	s := web.Status{Leader: "a", Workers: make([]web.WorkerStatus, 1000)}
+	for i := range s.Workers {
+		s.Workers[i] = web.WorkerStatus{ID: strconv.Itoa(i), Process: "1"}
+	}
+	var a Attendance
+	a.TakeNotices(&s, time.Unix(0, 0))
+	s.Leader, s.Workers[0].Gone = "b", true
+	for _, second := range []int64{1, 40, 41} {
+		if got := a.TakeNotices(&s, time.Unix(second, 0)); (len(got) > 0) != (second == 41) {
+			t.Errorf("second %d: %q", second, got)
 		}
 	}
 }
