@@ -203,7 +203,8 @@ func TestClusterStartFails_Long(t *testing.T) {
 // A login node may have neither weir nor Go.
 func TestClusterIsControlledWithoutWeir_Long(t *testing.T) {
 	suite.Long(t)
-	b := newBash(t, scriptsDir+"cluster", "WEIR="+binary(t), "MACHINES="+t.TempDir(), pathWithWeir(t))
+	machines := t.TempDir()
+	b := newBash(t, scriptsDir+"cluster", "WEIR="+binary(t), "MACHINES="+machines, pathWithWeir(t))
 	b.write(t, "hosts", "coordinator node-1 h1\nworker worker-1 h1\n") // the run waits for worker-2
 	b.write(t, "cluster.yaml", local)
 	b.write(t, "run.yaml", tinyRun)
@@ -228,6 +229,12 @@ func TestClusterIsControlledWithoutWeir_Long(t *testing.T) {
 	}
 	compareWithWeir("status")
 	compareWithWeir("wait")
+	statuses, err := filepath.Glob(filepath.Join(machines, "h1/weir/runs/*/worker-1.exit"))
+	if err != nil || len(statuses) != 1 {
+		t.Fatalf("files with the worker's exit status: %v, %v", statuses, err)
+	}
+	bash{dir: filepath.Dir(statuses[0])}.write(t, "worker-1.exit", "143\n")
+	compareWithWeir("status")
 }
 
 // TestClusterRunsTwice_Long begins in the folders of a release, which had one state folder for each process.
