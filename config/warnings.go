@@ -72,7 +72,7 @@ func (c Config) Warnings() []error {
 		warn("compress.down.density", "the run ends by version %.0f, when at most %.3g%% of the saved parameters can have been trained",
 			versions, 100*versions*density)
 	}
-	return all
+	return append(all, c.listOverrideWarnings()...)
 }
 
 // predictVersions returns the number of versions after which the run stops at the latest, or 0 if
