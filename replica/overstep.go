@@ -26,6 +26,9 @@ func (r *Run[T]) overstepWarning(s *record.Summary) string {
 		"which can stall a trainer with Adam; aggregate.step=%.2g is FedAvg's step", name, stall, scale, fedAvgStep)
 }
 
+// roundingError is the relative change of a metric that float32 arithmetic alone explains.
+const roundingError = 0x1p-23
+
 // describeStall returns a phrase if the later half of a run's evaluations has no new best value,
 // or less progress than lies between two consecutive ones. Progress is the gain of its second part over
 // its first.
@@ -45,6 +48,8 @@ func describeStall(s *record.Series) string {
 		fluctuation += math.Abs(s.Recent[i%len(s.Recent)]-s.Recent[(i-1)%len(s.Recent)]) / float64(2*n-1)
 	}
 	switch {
+	case fluctuation <= roundingError*math.Abs(s.Mean(n)): // a step that is too long would move the metric
+		return ""
 	case s.Since >= s.N/2:
 		return fmt.Sprintf("has had no new best value for %d evaluations", s.Since)
 	case gain < fluctuation:

@@ -14,6 +14,7 @@ func TestStoppedImproving(t *testing.T) {
 		want         bool
 	}{
 		"flat and noisy":      {slope: -0.001, noise: 0.05, evaluations: 80, want: true},
+		"converged":           {noise: 4.4e-16, evaluations: 80},
 		"rising":              {slope: 0.01, evaluations: 80, want: true},
 		"falling, with noise": {slope: -0.01, noise: 0.05, evaluations: 80},
 		"falling slowly":      {slope: -1e-5, evaluations: 300},
