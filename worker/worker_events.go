@@ -156,6 +156,7 @@ func (w *worker[T]) retryAfterOutage() {
 		return
 	}
 	w.downloader.retryNow()
+	w.tasks.replyWait.cancelRequest()
 	w.heartbeats.failingSince = time.Time{} // the connected server works, so no failover is needed
 	if w.heartbeats.cancelInFlight != nil {
 		w.heartbeats.cancelInFlight()
@@ -186,6 +187,7 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 		w.sender.connectToLeader(b.Node)
 		w.heartbeats.nameTakenSince = time.Time{}
 		w.heartbeats.lists.Reset()
+		w.tasks.replyWait.cancelRequest()
 		if w.tasks.cancelUpload != nil {
 			w.tasks.cancelUpload() // the old leader will not respond
 		}

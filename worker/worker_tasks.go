@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -78,6 +79,7 @@ type taskRunner[T vec.Float] struct {
 	downloader *downloader[T]
 	stateStore *stateStore
 	retrier    evaluationRetrier
+	replyWait  replyWait
 
 	current      protocol.Task // the latest task from the leader
 	running      protocol.Task // the task in progress; zero if there is none
@@ -90,7 +92,7 @@ type taskRunner[T vec.Float] struct {
 func (r *taskRunner[T]) newJob(result protocol.Result) *taskJob[T] {
 	return &taskJob[T]{
 		cfg: r.cfg, trainerLog: r.trainerLog, problem: r.problem, vectors: r.models.vectors, reader: r.downloader.reader,
-		stateStore: r.stateStore, retrier: &r.retrier, leaderHeartbeatAtStart: r.leader.heartbeat,
+		stateStore: r.stateStore, retrier: &r.retrier, replyWait: &r.replyWait, leaderHeartbeatAtStart: r.leader.heartbeat,
 		subjects: r.leader.subjects, result: result,
 	}
 }
@@ -144,6 +146,26 @@ func (r *taskRunner[T]) releaseInitialModel() {
 	}
 }
 
+// replyWait lets the event loop end a task's wait for a reply that a failover or an outage has lost.
+// The wait would otherwise keep the worker from all tasks for taskResultTimeout.
+type replyWait struct {
+	cancel atomic.Pointer[context.CancelFunc] // of the newest request
+}
+
+// deriveContext returns the context for a request.
+func (w *replyWait) deriveContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	w.cancel.Store(&cancel)
+	return ctx, cancel
+}
+
+// cancelRequest ends the request in flight. An evaluation that is still running is not affected.
+func (w *replyWait) cancelRequest() {
+	if cancel := w.cancel.Load(); cancel != nil {
+		(*cancel)()
+	}
+}
+
 // taskJob runs one task from the leader, outside the event loop.
 type taskJob[T vec.Float] struct {
 	cfg        *Config
@@ -153,6 +175,7 @@ type taskJob[T vec.Float] struct {
 	reader     *modelReader[T]
 	stateStore *stateStore
 	retrier    *evaluationRetrier
+	replyWait  *replyWait
 
 	clients                []*hostedClient[T] // the job reads only their IDs
 	leaderHeartbeatAtStart protocol.Beat      // the leader's heartbeat when the task began
@@ -163,6 +186,8 @@ type taskJob[T vec.Float] struct {
 
 // sendResult sends the task's result. The leader repeats the task if the result is lost.
 func (a *taskJob[T]) sendResult(ctx context.Context) {
+	ctx, cancel := a.replyWait.deriveContext(ctx)
+	defer cancel()
 	if _, err := requestResult(ctx, a.cfg.Conn, a.subjects.Result(), a.result); err != nil {
 		a.cfg.Log.Debug("cannot deliver a task result", zap.Error(err))
 	}
