@@ -43,7 +43,7 @@ func (p *releasePair) compareGoAPI(ctx context.Context, _ string) ([]difference,
 	if len(public) == 0 {
 		return nil, errors.New("the release's " + releasesPage + " has no table of Go packages")
 	}
-	old, err := newImporter(ctx, p.old.sourceDir, public)
+	old, err := newImporter(ctx, p.old.sourceDir, public, releaseBuildFlags...)
 	if err != nil {
 		return nil, err
 	}
@@ -86,9 +86,10 @@ func findUnnameableTypes(today types.Importer, public []string) (leaks []differe
 }
 
 // newImporter compiles the packages of a module, and returns an importer of them and their imports.
-func newImporter(ctx context.Context, module string, packages []string) (types.Importer, error) {
-	args := append([]string{"list", "-e", "-export", "-deps", "-buildvcs=false", "-f", "{{.ImportPath}} {{.Export}}"}, packages...)
-	out, err := command{dir: module, timeout: buildTimeout}.output(ctx, "go", args...)
+func newImporter(ctx context.Context, module string, packages []string, buildFlags ...string) (types.Importer, error) {
+	args := slices.Concat([]string{"list", "-e", "-export", "-deps", "-buildvcs=false", "-f", "{{.ImportPath}} {{.Export}}"},
+		buildFlags, packages)
+	out, err := newGoCommand(module).output(ctx, "go", args...)
 	exports := map[string]string{}
 	for line := range strings.Lines(out) {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")

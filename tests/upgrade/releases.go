@@ -118,8 +118,18 @@ func buildCurrent(ctx context.Context, o options, dir string) (b build, err erro
 	if o.Binary != "" {
 		return b, os.Symlink(o.Binary, b.binary())
 	}
-	_, err = command{timeout: buildTimeout}.output(ctx, "go", "build", "-o", b.binary(), "./cmd/weir")
+	_, err = newGoCommand("").output(ctx, "go", "build", "-ldflags=-w", "-o", b.binary(), "./cmd/weir")
 	return b, err
+}
+
+// releaseBuildFlags leave out debug information, which is slow to make and changes no instruction. Libraries keep
+// the default flags, so that they come from Go's build cache.
+var releaseBuildFlags = []string{"-buildvcs=false", "-gcflags=weir/...=-dwarf=false", "-ldflags=-s -w"}
+
+// newGoCommand returns a command whose compiler and linker collect garbage less often. It must not run weir, whose own
+// memory limits the variables would override.
+func newGoCommand(dir string) command {
+	return command{dir: dir, timeout: buildTimeout, env: []string{"GOGC=400", "GOMEMLIMIT=4GiB"}}
 }
 
 // patchedProgram is a further program that is built from a release's source with a few lines
@@ -180,8 +190,8 @@ func (r release) build(ctx context.Context, cache string) (build, error) {
 	if err := errors.Join(os.RemoveAll(dir), r.extract(ctx, b.sourceDir)); err != nil {
 		return b, err
 	}
-	inSource := command{dir: b.sourceDir, timeout: buildTimeout}
-	if _, err := inSource.output(ctx, "go", "build", "-buildvcs=false", "-o", b.binary(), "./cmd/weir"); err != nil {
+	args := slices.Concat([]string{"build"}, releaseBuildFlags, []string{"-o", b.binary(), "./cmd/weir"})
+	if _, err := newGoCommand(b.sourceDir).output(ctx, "go", args...); err != nil {
 		return b, err
 	}
 	for _, v := range []patchedProgram{interruptibleProgram, scriptRunnerProgram} {
@@ -224,8 +234,8 @@ func (v patchedProgram) compile(ctx context.Context, b build) error {
 	if err != nil {
 		return err
 	}
-	args := slices.Insert(slices.Clone(v.goArgs), len(v.goArgs)-1,
-		"-buildvcs=false", "-ldflags=-s -w", "-overlay", patched+".json", "-o", filepath.Join(b.dir, v.name))
-	_, err = command{dir: b.sourceDir, timeout: buildTimeout}.output(ctx, "go", args...)
+	flags := slices.Concat(releaseBuildFlags, []string{"-overlay", patched + ".json", "-o", filepath.Join(b.dir, v.name)})
+	args := slices.Insert(slices.Clone(v.goArgs), len(v.goArgs)-1, flags...)
+	_, err = newGoCommand(b.sourceDir).output(ctx, "go", args...)
 	return err
 }
