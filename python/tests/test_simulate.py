@@ -123,6 +123,15 @@ def test_exit_ends_weir_too(config, tmp_path):
         weir.simulate(Exits, config, out=tmp_path / "run")
 
 
+@pytest.fixture
+def interruptible():
+    """A shell's background job ignores SIGINT, as does a process that has been a trainer."""
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    yield
+    signal.signal(signal.SIGINT, before)
+
+
+@pytest.mark.usefixtures("interruptible")
 def test_interrupt_leaves_a_record(config, tmp_path, capsys):
     class Interrupted(Share):
         def work(self, client, x, round):
