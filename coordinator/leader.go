@@ -339,6 +339,7 @@ func (l *leader[T]) proposeTickIfDue(ctx context.Context, now int64) (time.Durat
 		return time.Duration(due - now), nil
 	}
 	l.lastTickedWindowDeadline = due
+	l.updateQueue.recordTick(now)
 	return time.Hour, l.updateQueue.flushAndServe(ctx, replica.Command(ledger.Command{Kind: ledger.Tick, Time: now}))
 }
 

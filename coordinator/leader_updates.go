@@ -45,7 +45,7 @@ type updateQueue[T vec.Float] struct {
 	earlyUpdates           map[clientRound]*update // complete updates that arrived before their assignment or out of order
 	proposedRoundByClient  map[uint32]uint64       // round of each client's update that is proposed but not yet applied
 	assignmentLatencyNanos map[uint32]int64        // nanoseconds from proposing to applying each client's newest assignment
-	lastUpdateTimestamp    int64                   // timestamp of the newest update
+	lastUpdateTimestamp    int64                   // timestamp of the newest update or tick
 	preAggregator          preAggregator[T]
 	waits                  waitTracker
 }
@@ -154,6 +154,14 @@ func (q *updateQueue[T]) dropEarlyUpdate(round clientRound) {
 // minUpdateSpacing is the minimum difference between two updates' timestamps, so that the record
 // shows their order.
 const minUpdateSpacing = int64(time.Microsecond)
+
+// recordTick spaces the next update from a tick too. A simulation of the record admits an update that has the time of a
+// deadline, so one that follows the tick must have a later time.
+func (q *updateQueue[T]) recordTick(now int64) {
+	if !q.cfg.hasFixedDurations() {
+		q.lastUpdateTimestamp = max(q.lastUpdateTimestamp, now)
+	}
+}
 
 // timestampAndPropose timestamps an update, and proposes it or queues it for pre-aggregation. A spooled
 // update that is not pre-aggregated arrives when its frames have been proposed.

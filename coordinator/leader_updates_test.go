@@ -55,4 +55,10 @@ func TestUpdateQueueProposesEachAwaitedUpdateOnce(t *testing.T) {
 	if q.dropEarlyUpdatesOf(q.sessions.workers["w1"]); len(q.earlyUpdates) != 0 {
 		t.Error("an early update outlives its process")
 	}
+	const deadline = 300 * minUpdateSpacing
+	q.recordTick(deadline)
+	err := q.handleUpdate(t.Context(), &update{client: 1, seq: 1, process: "first", rejectionReason: ledger.NotFinite})
+	if err != nil || q.lastUpdateTimestamp <= deadline {
+		t.Errorf("an update that follows the tick at %d has the time %d: %v", deadline, q.lastUpdateTimestamp, err)
+	}
 }
