@@ -164,12 +164,13 @@ func collectChecks(ctx context.Context, o options, releases []release, work stri
 		return nil, err
 	}
 	today.python = python
+	builds, err := buildReleases(ctx, releases, filepath.Join(cache, "releases"))
+	if err != nil {
+		return nil, err
+	}
 	var checks []check
-	for _, r := range releases {
-		p := &releasePair{release: r, current: today, inputsDir: filepath.Join(work, r.version, "inputs")}
-		if p.old, err = r.build(ctx, filepath.Join(cache, "releases")); err != nil {
-			return nil, fmt.Errorf("building release %s: %w", r.version, err)
-		}
+	for i, r := range releases {
+		p := &releasePair{release: r, old: builds[i], current: today, inputsDir: filepath.Join(work, r.version, "inputs")}
 		p.old.python = python
 		cases, err := p.collectCases(ctx)
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/gofrs/flock"
+	"golang.org/x/sync/errgroup"
 
 	"weir/internal/json"
 )
@@ -169,6 +170,22 @@ var scriptRunnerProgram = patchedProgram{
 	replacements: []string{`{"weir": Main}`, `{}`, "testscript.Params{", "testscript.Params{ContinueOnError: true,"},
 }
 
+// buildReleases builds two releases at a time, since the last packages of a build and its linker use one core.
+func buildReleases(ctx context.Context, releases []release, cache string) ([]build, error) {
+	builds := make([]build, len(releases))
+	var group errgroup.Group
+	group.SetLimit(2)
+	for i, r := range releases {
+		group.Go(func() (err error) {
+			if builds[i], err = r.build(ctx, cache); err != nil {
+				return fmt.Errorf("building release %s: %w", r.version, err)
+			}
+			return nil
+		})
+	}
+	return builds, group.Wait()
+}
+
 // build returns the release's build, which it makes unless the cache has it.
 func (r release) build(ctx context.Context, cache string) (build, error) {
 	dir := filepath.Join(cache, r.commit)
@@ -234,7 +251,8 @@ func (v patchedProgram) compile(ctx context.Context, b build) error {
 	if err != nil {
 		return err
 	}
-	flags := slices.Concat(releaseBuildFlags, []string{"-overlay", patched + ".json", "-o", filepath.Join(b.dir, v.name)})
+	const unoptimizedCLI = "-gcflags=weir/cli=-dwarf=false -N -l" // either patch makes Go compile this large package again
+	flags := slices.Concat(releaseBuildFlags, []string{unoptimizedCLI, "-overlay", patched + ".json", "-o", filepath.Join(b.dir, v.name)})
 	args := slices.Insert(slices.Clone(v.goArgs), len(v.goArgs)-1, flags...)
 	_, err = newGoCommand(b.sourceDir).output(ctx, "go", args...)
 	return err
