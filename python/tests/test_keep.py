@@ -99,6 +99,21 @@ def test_rounds_that_do_not_count_are_undone(folder):
     assert script.begin(b"") == 0  # as in weir check
 
 
+@pytest.mark.parametrize(("rate", "warns"), [(0.1, False), (0.001, True)])
+def test_an_edited_learning_rate_is_not_replaced_silently(folder, rate, warns):
+    first, second = Script(), Script()
+    second.optimizer.param_groups[0]["lr"] = rate
+    for script in (first, second):
+        scheduler = torch.optim.lr_scheduler.ExponentialLR(script.optimizer, 0.5)
+        script.kept.replace([script.optimizer], [scheduler])
+    first.train(1)
+    first.kept.objects[1].step()
+    list(iter(take_warning, ""))
+    second.begin(first.train(2))
+    assert second.optimizer.param_groups[0]["lr"] == 0.05
+    assert ("keep has restored the old one" in take_warning()) == warns
+
+
 def test_old_states_are_removed_unless_a_checkpoint_has_them(folder):
     script, states = Script(), [b""]
     for round in range(1, 12):

@@ -167,8 +167,14 @@ class Kept:
                 f"{folder} has no state of rank {found.index(False)}: start the job with as many "
                 f"ranks as before, on a shared file system. {_DISCARD_ADVICE}"
             )
+        given = _read_initial_rates(self.objects)
         with path.open("rb") as file:
             self._read(file, str(folder))
+        if given and given != _read_initial_rates(self.objects):
+            warn(
+                "learning rate: the script sets another one than before, but keep has restored the "
+                "old one. Start a new run, or resume with another local.lr, which scales the rates"
+            )
         return True
 
     def _read(self, file: IO[bytes], where: str) -> None:
@@ -330,6 +336,12 @@ def _sync_folders(*folders: Path) -> None:
 def _find_shard(item: Any) -> Any:
     """Returns this rank's part of a ZeroRedundancyOptimizer, which has no state of its own."""
     return item.optim if type(item).__name__ == "ZeroRedundancyOptimizer" else item
+
+
+def _read_initial_rates(objects: list[Any]) -> list[float]:
+    """Returns the rates that schedulers began with. Unlike `lr`, training does not change them."""
+    groups = (g for x in objects if isinstance(x, torch.optim.Optimizer) for g in x.param_groups)
+    return [float(g["initial_lr"]) for g in groups if g.get("initial_lr") is not None]
 
 
 def _read_state(item: Any) -> Any:
