@@ -51,8 +51,16 @@ def test_steps_after_the_run_are_undone(tmp_path, command, change):
 
 
 @pytest.mark.parametrize("command", ["sim", pytest.param("up", marks=full)])
+def test_a_script_without_steps_is_named(tmp_path, command):
+    _, said = train(tmp_path, command=command, lengths=[0, 4])
+    assert "client 0 has finished without training" in said
+    assert "client 1 has finished without training" not in said
+
+
+@pytest.mark.parametrize("command", ["sim", pytest.param("up", marks=full)])
 def test_scripts_keep_their_own_length(tmp_path, command):
-    record, _ = train(tmp_path, command=command, lengths=[8, 18])
+    record, said = train(tmp_path, command=command, lengths=[8, 18])
+    assert "without training" not in said
     require_final_model(tmp_path, record)
     updates = record.updates()
     assert [updates["steps"][updates["client"] == c].sum() for c in (0, 1)] == [8, 18]

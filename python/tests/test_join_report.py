@@ -46,3 +46,19 @@ stop: {{versions: 3}}
     assert "weir: local.batch: set in the config, but not read" in done.stderr
     assert "no effective sample size" not in done.stderr
     assert list(weir.read(tmp_path / "run").updates()["round_accuracy"]) == [0.25] * 3
+
+
+def test_an_error_in_attach_reaches_the_terminal(tmp_path):
+    script = SCRIPT.replace("optimizer)", 'optimizer, evaluate=dict, metrics=["acc"])')
+    (tmp_path / "train.py").write_text(script)
+    (tmp_path / "run.yaml").write_text(f"""
+problem: {{kind: program, command: ["{sys.executable}", train.py], isolate: true}}
+clients: {{count: 1}}
+local: {{steps: 2}}
+stop: {{versions: 3}}
+""")
+    command = [binary(), "sim", "run.yaml", "--quiet"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120)
+    assert done.returncode != 0
+    assert "metrics is ['acc']: must be a dict" in done.stderr
+    assert "AttributeError" not in done.stderr

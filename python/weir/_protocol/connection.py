@@ -280,6 +280,8 @@ def _encode_metrics(metrics: Metrics) -> dict[str, float | None]:
 
 
 def _encode_directions(metrics: Mapping[str, str]) -> list[dict[str, Any]]:
+    if not hasattr(metrics, "items"):
+        raise TypeError(f'metrics is {metrics!r}: must be a dict, such as {{"accuracy": "up"}}')
     for name, better in metrics.items():
         if better not in ("up", "down", "neither"):
             raise ValueError(

@@ -71,7 +71,7 @@ class Evaluator:
         ):
             raise ValueError(
                 f"evaluate returned {measured}: return a dict with {list(self.metrics)}, "
-                "or declare its keys with metrics="
+                'or declare its keys with metrics={"name": "up"} and start a new run'
             )
         values = {k: None if v is None else float(v) for k, v in measured.items()}
         values, samples = self.ranks.average_metrics(values, samples)

@@ -92,7 +92,7 @@ class Rounds:
     @property
     def steps_taken(self) -> int:
         """The number of steps that this process has taken."""
-        return self._optimizers.total_steps
+        return self._optimizers.total_steps if self.number else 0  # `attach` may have failed
 
     def start(self) -> None:
         """Hooks the optimisers, and blocks until the first round."""
@@ -124,6 +124,11 @@ class Rounds:
             self._ending.restore()
             return
         self.has_finished = True
+        if self.number == 1 and not self.steps_taken and not self._optimizers.steps:
+            warn(
+                f"no steps: the script of client {self._options.client} has finished without "
+                "training. If it has loaded an old checkpoint, keep its checkpoints in run.folder"
+            )
         if self._optimizers.steps:
             self._end_round()
         else:
