@@ -173,7 +173,8 @@ class Kept:
         if given and given != _read_initial_rates(self.objects):
             warn(
                 "learning rate: the script sets another one than before, but keep has restored the "
-                "old one. Start a new run, or resume with another local.lr, which scales the rates"
+                "old one in the optimiser, so the edit may not apply. Undo it and resume with "
+                "another local.lr"
             )
         return True
 
