@@ -36,7 +36,7 @@ type launchCmd struct {
 	Fetch  launchFetchCmd  `cmd:"" help:"Fetch the results so far."`
 	Status launchStatusCmd `cmd:"" help:"Show the state of a launched run."`
 	Scale  launchScaleCmd  `cmd:"" help:"Add or remove workers. Clients keep their state."`
-	Pause  launchPauseCmd  `cmd:"" help:"Stop the workers after their rounds; start continues the run."`
+	Pause  launchPauseCmd  `cmd:"" help:"Stop the workers, and keep all finished rounds; start continues the run."`
 	Update launchUpdateCmd `cmd:"" help:"Send the edited code to a run that has failed or is paused, and continue it."`
 	Lead   launchLeadCmd   `cmd:"" help:"Make a node of a launched run the leader."`
 	Stop   launchStopCmd   `cmd:"" help:"End a launched run at its newest version."`

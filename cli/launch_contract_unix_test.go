@@ -356,6 +356,39 @@ var contractScenarios = []struct {
 	}},
 }
 
+func TestAPauseNamesTheWorkersThatLostARound(t *testing.T) {
+	t.Parallel()
+	r := newContractRun(t, contractKinds[0])
+	r.require((&launchStartCmd{Drain: new(10 * time.Minute)}).saveDrainTimeout(r.launch))
+	var said strings.Builder
+	r.term.Err = &said
+	hasFlag := false
+	r.fault = commandFault{"--drain=600s", func(in io.Reader, out io.Writer, run func(io.Reader, io.Writer) error) error {
+		hasFlag = true
+		return run(in, out)
+	}}
+	r.start()
+	r.require(os.WriteFile(r.cluster.locateState("worker-1")+".log", []byte("drain timed out before all rounds were finished\n"), 0o600))
+	r.require(r.openBackend().Pause(r.Context()))
+	if !hasFlag || !strings.Contains(said.String(), "warning: worker-1 stopped within a round") {
+		t.Errorf("the workers have --drain: %v; the pause said %q", hasFlag, &said)
+	}
+	said.Reset()
+	r.start()
+	if r.require(r.openBackend().Pause(r.Context())); said.Len() > 0 {
+		t.Errorf("the next pause said %q", &said)
+	}
+}
+
+func TestAnUnusableDrainTimeoutIsRefused(t *testing.T) {
+	for kind, drain := range map[launch.Kind]time.Duration{launch.SSHRun: 0, launch.SlurmRun: time.Hour, launch.KubernetesRun: time.Hour} {
+		err := (&launchStartCmd{Drain: &drain}).saveDrainTimeout(&launch.Launch{Dir: t.TempDir(), Spec: launch.Spec{Kind: kind}})
+		if err == nil || !strings.HasPrefix(err.Error(), "--drain") {
+			t.Errorf("%s, %v: got %v", kind, drain, err)
+		}
+	}
+}
+
 func TestLaunchContract(t *testing.T) { playContract(t, false) }
 
 func TestLaunchContract_Long(t *testing.T) {

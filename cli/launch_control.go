@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"weir/cli/console"
 	"weir/cli/internal/launch"
@@ -43,13 +44,33 @@ func (a launchArg) changeLaunch(ctx context.Context, term console.Terminal, use 
 	})
 }
 
-type launchStartCmd struct{ launchArg }
+type launchStartCmd struct {
+	launchArg
+	Drain *time.Duration `placeholder:"TIME" help:"Over ssh, how long pause, scale and delete wait for rounds in progress (default: the last value, at first 25s). Workers that already run keep their limit."`
+}
+
+// saveDrainTimeout records --drain for this start and all later ones.
+func (c *launchStartCmd) saveDrainTimeout(l *launch.Launch) error {
+	switch {
+	case c.Drain == nil:
+		return nil
+	case !l.Traits().NamesMachines:
+		return console.Usagef("--drain is for a launch over ssh: leave it out")
+	case *c.Drain < time.Second:
+		return console.Usagef("--drain %v: must be at least 1s", *c.Drain)
+	}
+	l.DrainSeconds = int(c.Drain.Seconds())
+	return l.Save()
+}
 
 // Run submits a launch, or continues it.
 func (c *launchStartCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
 		if advice := adviseAfterFailedLaunch(l); advice != "" && l.ReadResults().IsFinal {
 			return console.Usagef("%s has failed; %s", l.Name, advice)
+		}
+		if err := c.saveDrainTimeout(l); err != nil {
+			return err
 		}
 		warnOfUnsentEdits(term, l)
 		wasStarted := l.HasSubmission()
@@ -207,9 +228,11 @@ func (c *launchFetchCmd) reportOutcome(
 	}
 	out, err := c.fetchResults(ctx, term, l, b, stage)
 	printStartNote(term, l)
-	if !l.IsUpdated || outcome != nil || adviseAfterFailedLaunch(l) != "" { // otherwise the logs have the errors that were corrected
-		launch.PrintTrainerErrors(term.Err, out)
+	scope := launch.WholeLog
+	if l.IsUpdated && outcome == nil && adviseAfterFailedLaunch(l) == "" {
+		scope = launch.SinceLastStart
 	}
+	launch.PrintTrainerErrors(term.Err, out, scope)
 	if err != nil || l.Traits().Subject == launch.Sweep {
 		return errors.Join(outcome, err)
 	}
@@ -219,6 +242,9 @@ func (c *launchFetchCmd) reportOutcome(
 	}
 	if outcome == nil && !hasEnded(loaded.Summary) {
 		outcome = errors.New("the workers have finished, but no node has written its record yet: repeat this command")
+	}
+	if outcome == nil {
+		printHeadlineMetrics(term.Err, loaded)
 	}
 	if advice := adviseAfterFailedLaunch(l); advice != "" {
 		fmt.Fprintln(term.Err, "weir: "+advice)

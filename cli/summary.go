@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"os"
 	"path/filepath"
@@ -51,35 +52,9 @@ func printWarnings(term console.Terminal, cfg interface{ Warnings() []error }) {
 	}
 }
 
-// printSummary prints the results of the run and suggests the next command.
-func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, quiet, asJSON bool) error {
+// printHeadlineMetrics prints the best and the last evaluation.
+func printHeadlineMetrics(out io.Writer, l *record.Loaded) {
 	s := l.Summary
-	for _, w := range j.ListNewWarnings(&s) {
-		fmt.Fprintf(term.Err, "weir: warning: %s\n", w)
-	}
-	if asJSON {
-		text, err := os.ReadFile(filepath.Join(j.Dir, "summary.json"))
-		if err != nil {
-			return err
-		}
-		_, err = term.Out.Write(text)
-		return err
-	}
-	if quiet {
-		_, err := fmt.Fprintln(term.Out, j.Dir)
-		return err
-	}
-	out := term.Out
-	span := console.FormatSeconds(s.WallSeconds)
-	if s.Kind == "sim" {
-		span = fmt.Sprintf("%s of virtual time (%s here)", console.FormatSeconds(s.VirtualSeconds), span)
-	} else if clock := l.NameClock(); clock != "time" {
-		span += " of " + clock
-	}
-	fmt.Fprintf(out, "%s: %s in %s, %s\n", s.Name, words.Count(int(s.Versions), "version"), span, s.DescribeStop())
-	if err := printSites(out, &s); err != nil {
-		return err
-	}
 	evaluated, isOutdated := l.FindOutdatedEvaluation()
 	if isOutdated {
 		fmt.Fprintf(out, "  the last evaluation is of version %d; the saved model is version %d\n", evaluated, s.Versions)
@@ -110,6 +85,38 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 			fmt.Fprintf(out, "  %-19s %s %s\n", name, final, console.FormatNumber(m.Final))
 		}
 	}
+}
+
+// printSummary prints the results of the run and suggests the next command.
+func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, quiet, asJSON bool) error {
+	s := l.Summary
+	for _, w := range j.ListNewWarnings(&s) {
+		fmt.Fprintf(term.Err, "weir: warning: %s\n", w)
+	}
+	if asJSON {
+		text, err := os.ReadFile(filepath.Join(j.Dir, "summary.json"))
+		if err != nil {
+			return err
+		}
+		_, err = term.Out.Write(text)
+		return err
+	}
+	if quiet {
+		_, err := fmt.Fprintln(term.Out, j.Dir)
+		return err
+	}
+	out := term.Out
+	span := console.FormatSeconds(s.WallSeconds)
+	if s.Kind == "sim" {
+		span = fmt.Sprintf("%s of virtual time (%s here)", console.FormatSeconds(s.VirtualSeconds), span)
+	} else if clock := l.NameClock(); clock != "time" {
+		span += " of " + clock
+	}
+	fmt.Fprintf(out, "%s: %s in %s, %s\n", s.Name, words.Count(int(s.Versions), "version"), span, s.DescribeStop())
+	if err := printSites(out, &s); err != nil {
+		return err
+	}
+	printHeadlineMetrics(out, l)
 	for _, name := range s.Headlines() {
 		// A Flower app's central metrics count as client 0's.
 		if c, each := s.ByClient[name]; each && (c.Deviation > 0 || !flower.IsApp(j.Config)) {

@@ -16,7 +16,7 @@ import (
 type Backend interface {
 	// Start submits the launch, or continues it. It leaves alone what runs.
 	Start(ctx context.Context) error
-	// Pause stops the workers after their rounds, and keeps all state.
+	// Pause stops the workers, and keeps all state. A round that outlasts their drain timeout is lost.
 	Pause(ctx context.Context) error
 	// Update ends all processes of a run that does not train, and gives the launch another project. Start then
 	// continues the run, also after an error.

@@ -94,6 +94,8 @@ type Launch struct {
 	MovedNodes map[string]Machine `json:",omitempty"`
 	// LostMachines were given up. They are asked for their files, but need not answer.
 	LostMachines []string `json:",omitempty"`
+	// DrainSeconds is how long a stopped worker continues its rounds, over ssh. 0 keeps the worker's default.
+	DrainSeconds int `json:",omitzero"`
 
 	Trainer    string     `json:",omitempty"` // the program that problem.command starts
 	StartModel string     `json:",omitempty"` // the file on this machine from which problem.start was copied

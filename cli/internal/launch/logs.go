@@ -44,9 +44,18 @@ var (
 	durationPattern = regexp.MustCompile(`[\d.]+[ \x{a0}]?(ms|s|min|m|h)\b`)
 )
 
+// LogScope is a part of a worker's log.
+type LogScope int
+
+// The scopes. What precedes the last start may come from code that has been corrected.
+const (
+	WholeLog LogScope = iota
+	SinceLastStart
+)
+
 // PrintTrainerErrors prints the last error of the trainer in each log of dir. Errors that differ only in
 // numbers appear once.
-func PrintTrainerErrors(out io.Writer, dir string) {
+func PrintTrainerErrors(out io.Writer, dir string, scope LogScope) {
 	entries, _ := os.ReadDir(dir) // without logs there is nothing to show
 	shown := map[string]bool{}
 	for _, e := range entries {
@@ -58,7 +67,7 @@ func PrintTrainerErrors(out io.Writer, dir string) {
 		if err != nil {
 			continue
 		}
-		text := findLastTrainerError(f)
+		text := findLastTrainerError(f, scope)
 		f.Close()
 		if key := digitsPattern.ReplaceAllString(text, ""); text != "" && !shown[key] {
 			shown[key] = true
@@ -68,7 +77,7 @@ func PrintTrainerErrors(out io.Writer, dir string) {
 }
 
 // findLastTrainerError returns the last entry of the trainer's logger, with its cause, or "".
-func findLastTrainerError(log io.Reader) string {
+func findLastTrainerError(log io.Reader, scope LogScope) string {
 	entry, isInside := "", false
 	lines := bufio.NewScanner(log)
 	for lines.Buffer(nil, MaxLogLineBytes); lines.Scan(); {
@@ -77,6 +86,8 @@ func findLastTrainerError(log io.Reader) string {
 			isInside = len(columns) == 4 && columns[2] == worker.TrainerLogName && !strings.HasPrefix(columns[3], exitWaitPrefix)
 			if isInside {
 				entry = columns[3]
+			} else if scope == SinceLastStart && len(columns) == 4 && columns[2] == logline.WorkerStarts { // it has no logger
+				entry = ""
 			}
 		} else if isInside && len(entry) < maxTrainerErrorBytes && !strings.Contains(entry, "\t{") { // the fields come last
 			entry += "\n" + line.Text

@@ -50,11 +50,30 @@ func chooseWaitInterval(began time.Time) time.Duration {
 	return min(pollInterval+time.Since(began)/20, MaxWaitInterval)
 }
 
+// warningCheck decides when Wait reads the logs for the trainers' warnings, which raise no alarm. Most come
+// with the first round or evaluation of a process, and logs are large, so it reads them once.
+type warningCheck struct {
+	dueVersion uint64
+	isDone     bool
+}
+
+func (c *warningCheck) isDue(version uint64) bool {
+	if c.dueVersion == 0 {
+		c.dueVersion = version + 2 // the next version may consist of rounds from before a restart
+	}
+	if c.isDone || version < c.dueVersion {
+		return false
+	}
+	c.isDone = true
+	return true
+}
+
 // Wait shows a launch's progress until its run has ended. The error is a *Failure if it has not ended well.
 func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, formatProgress func(web.Status) string) error {
 	notes := NotePrinter{Out: term.Err}
 	var lastAnswer, lastLine time.Time
 	var attendance display.Attendance
+	var warnings warningCheck
 	hasShownErrors := false
 	for began := time.Now(); ; {
 		s, err := l.observeSettled(ctx, term, b)
@@ -73,8 +92,11 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 			for _, alarm := range s.Status.Alarms {
 				if s.Notes = append(s.Notes, alarm.Text); alarm.Kind == web.FailingClient && !hasShownErrors && s.Stage == Running {
 					hasShownErrors = true
-					PrintCurrentTrainerErrors(ctx, term.Err, b.CopyLogs)
+					PrintCurrentTrainerErrors(ctx, term.Err, WholeLog, b.CopyLogs)
 				}
+			}
+			if warnings.isDue(s.Status.Version) && !hasShownErrors && s.Stage == Running && s.Status.Stopped == "" {
+				PrintCurrentTrainerErrors(ctx, term.Err, SinceLastStart, b.CopyLogs)
 			}
 		} else if len(s.Notes) == 0 && s.Stage == Running && l.Nodes > 0 && time.Since(began) > SchedulingTimeout &&
 			time.Since(lastLine) > 2*MaxWaitInterval {
@@ -110,12 +132,12 @@ func (l *Launch) observeSettled(ctx context.Context, term console.Terminal, b Ba
 }
 
 // PrintCurrentTrainerErrors is PrintTrainerErrors for the logs that copyLogs brings.
-func PrintCurrentTrainerErrors(ctx context.Context, out io.Writer, copyLogs func(context.Context, string) error) {
+func PrintCurrentTrainerErrors(ctx context.Context, out io.Writer, scope LogScope, copyLogs func(context.Context, string) error) {
 	dir, err := os.MkdirTemp("", "weir-logs-")
 	if err != nil {
 		return
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // in the system's temporary folder
 	_ = copyLogs(ctx, dir)  // the logs that have arrived may have the error
-	PrintTrainerErrors(out, dir)
+	PrintTrainerErrors(out, dir, scope)
 }

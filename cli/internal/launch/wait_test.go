@@ -18,10 +18,36 @@ func TestTrainerErrorsAreShownOnce(t *testing.T) {
 		"c.log": testLog + "2026-01-01T00:00:02Z\twarn\ttrainer\tsaving failed:\n  OSError\x1b\t{\"worker\": \"c\"}\nother output\n",
 	})
 	var out strings.Builder
-	PrintTrainerErrors(&out, dir)
+	PrintTrainerErrors(&out, dir, WholeLog)
 	want := "weir: warning: the trainer of a: client 1 failed: ValueError\nweir: warning: the trainer of c: saving failed:\n  OSError?\n"
 	if out.String() != want {
 		t.Errorf("got\n%s", &out)
+	}
+}
+
+func TestARestartHidesOnlyEarlierErrors(t *testing.T) {
+	const restarted = testLog + "2026-01-01T00:00:02Z\tinfo\tworker starts\t{}\n"
+	for _, c := range []struct {
+		log   string
+		scope LogScope
+		want  string
+	}{
+		{restarted, WholeLog, "client 1 failed: ValueError"},
+		{restarted, SinceLastStart, ""},
+		{restarted + "2026-01-01T00:00:03Z\twarn\ttrainer\tsaving failed\n", SinceLastStart, "saving failed"},
+	} {
+		if got := findLastTrainerError(strings.NewReader(c.log), c.scope); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestWarningsAreReadOnceAfterAWholeRound(t *testing.T) {
+	var check warningCheck
+	for i, version := range []uint64{7, 7, 8, 10, 10, 20} {
+		if got := check.isDue(version); got != (i == 3) {
+			t.Errorf("observation %d: due is %v", i, got)
+		}
 	}
 }
 
@@ -45,5 +71,5 @@ func TestAClosedPortIsNamed(t *testing.T) {
 
 func FuzzLogs(f *testing.F) {
 	f.Add(testLog)
-	f.Fuzz(func(_ *testing.T, text string) { findLastTrainerError(strings.NewReader(text)) })
+	f.Fuzz(func(_ *testing.T, text string) { findLastTrainerError(strings.NewReader(text), SinceLastStart) })
 }

@@ -16,6 +16,7 @@ import (
 	"weir/cli/internal/launch"
 	"weir/cli/local"
 	"weir/internal/build"
+	"weir/internal/logline"
 	"weir/internal/words"
 	"weir/record"
 )
@@ -54,6 +55,9 @@ func (l layout) listHostProcesses() (all []Process) {
 	for _, id := range l.Plan.Nodes {
 		all = append(all, Process{nodeRole, id, l.locateNode(id).Destination, slices.Clip(flags)})
 	}
+	if l.DrainSeconds > 0 {
+		flags = append(flags, fmt.Sprintf("--drain=%ds", l.DrainSeconds))
+	}
 	for i, m := range slices.Concat(l.Machines, l.AddedMachines) {
 		needs := l.Needs
 		needs.Processes = m.Slots
@@ -79,7 +83,7 @@ func (s *backend) newHosts(l layout) *Hosts {
 		runDir: launch.StateFolder,
 		settings: hostSettings{
 			Config: launch.ProjectFolder + "/" + record.ConfigFile, Trainer: l.Trainer, Source: l.Source, IsPrivate: l.IsPrivate,
-			Environment: l.Environment,
+			DrainSeconds: l.DrainSeconds, Environment: l.Environment,
 		},
 	}
 }
@@ -184,7 +188,16 @@ func (s *backend) Pause(ctx context.Context) error {
 	if len(in.selectProcesses(isAnswering)) == 0 {
 		return errors.New("no machine answers, so nothing is paused")
 	}
-	return h.stopProcesses(ctx, in.selectProcesses(isAlive), io.Discard)
+	alive := in.selectProcesses(isAlive)
+	if err := h.stopProcesses(ctx, alive, io.Discard); err != nil {
+		return err
+	}
+	hasTimedOut := func(p processState) bool { return strings.Contains(p.logEnd, logline.DrainTimedOut) }
+	if late := h.inspectProcesses(ctx, selectRole(alive, workerRole)).selectProcesses(hasTimedOut); len(late) > 0 {
+		fmt.Fprintf(s.term.Err, "weir: warning: %s stopped within a round, whose steps are lost: "+
+			"to make later pauses wait longer, continue with %s --drain TIME\n", words.ShortList(listIDs(late)), s.FormatCommand("start"))
+	}
+	return nil
 }
 
 // Observe implements launch.Backend. A run continues while it has a worker and a majority of its nodes.

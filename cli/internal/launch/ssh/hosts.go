@@ -55,6 +55,8 @@ type hostSettings struct {
 	Trainer   string
 	Source    string
 	IsPrivate bool
+	// DrainSeconds is the workers' --drain, or 0 if they have their default.
+	DrainSeconds int
 	launch.Environment
 }
 

@@ -21,7 +21,7 @@ const (
 	joinTimeout = time.Minute
 	// usersReloadDelay lets the nodes read the new users, which they do every second.
 	usersReloadDelay = 2 * time.Second
-	// stopTimeoutSeconds exceeds the time for which a worker finishes its rounds.
+	// stopTimeoutSeconds exceeds the time for which a worker finishes its rounds by default.
 	stopTimeoutSeconds = 60
 )
 
@@ -120,9 +120,10 @@ func (h *Hosts) awaitWorkers(ctx context.Context, processes []Process) error {
 // waited for, so that the run does not continue with some of its clients.
 func (h *Hosts) stopProcesses(ctx context.Context, processes []Process, out io.Writer) (err error) {
 	const signal = `if ` + isAliveCommand + `; then touch $i.stopping; kill -TERM $p || true; else echo $i does not run; fi`
+	timeout := stopTimeoutSeconds + h.settings.DrainSeconds
 	await := fmt.Sprintf(`rm $i.stopping 2>/dev/null || continue; n=0; while %s; do n=$((n + 1)); `+
 		`if [ $n -gt %d ]; then echo $i still runs after %d s, process $p >&2; exit 1; fi; sleep .25; done; echo $i has ended`,
-		isAliveCommand, 4*stopTimeoutSeconds, stopTimeoutSeconds)
+		isAliveCommand, 4*timeout, timeout)
 	for _, role := range []string{workerRole, nodeRole} {
 		var roleErr error
 		for _, command := range []string{signal, await} {

@@ -74,7 +74,7 @@ func (s *Script) Wait(ctx context.Context, formatProgress func(web.Status) strin
 		case s.IsDryRun || ctx.Err() != nil:
 			return true, ctx.Err()
 		case isOver || isLingering || in.findInPhases(phaseStopped, phaseKilled, phaseFailed) != nil:
-			launch.PrintCurrentTrainerErrors(ctx, s.Term.Err, func(ctx context.Context, dir string) error {
+			launch.PrintCurrentTrainerErrors(ctx, s.Term.Err, launch.WholeLog, func(ctx context.Context, dir string) error {
 				return s.copyLogs(ctx, selectRole(in.selectProcesses(isAnswering), workerRole), dir)
 			})
 			if err := s.printStates(in); err != nil || in.hasRunFailed() {
