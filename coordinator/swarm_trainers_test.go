@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -205,10 +206,15 @@ func (s *swarmLab) awaitAlarm(f swarmFault, alarm string) error {
 }
 
 // acceptDiskError accepts the exit of a worker whose disk was still broken when the run ended, if it names the cause.
+// A worker also refuses to join with a broken disk. Its operator then starts it again.
 func (s *swarmLab) acceptDiskError(site string) {
 	sleepMs(1)
-	if _, err := s.workers[site].checkExit(); err != nil && s.readStatus().Stopped != "" && errors.Is(err, syscall.ENOTDIR) {
+	switch _, err := s.workers[site].checkExit(); {
+	case !errors.Is(err, syscall.ENOTDIR):
+	case s.readStatus().Stopped != "":
 		<-s.workers[site].done //nolint:errcheck // it is err
 		s.workers[site].done <- nil
+	case strings.Contains(read(s.t, filepath.Join(s.dir, site, "worker.json")), `"Run":""`): // it has never joined
+		s.startProcesses(site)
 	}
 }
