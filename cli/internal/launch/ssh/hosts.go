@@ -56,7 +56,7 @@ type hostSettings struct {
 	Source    string
 	IsPrivate bool
 	// DrainSeconds is the workers' --drain, or 0 if they have their default.
-	DrainSeconds int
+	DrainSeconds int `json:",omitzero"`
 	launch.Environment
 }
 
