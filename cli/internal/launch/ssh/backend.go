@@ -194,7 +194,7 @@ func (s *backend) Pause(ctx context.Context) error {
 	}
 	hasTimedOut := func(p processState) bool { return strings.Contains(p.logEnd, logline.DrainTimedOut) }
 	if late := h.inspectProcesses(ctx, selectRole(alive, workerRole)).selectProcesses(hasTimedOut); len(late) > 0 {
-		fmt.Fprintf(s.term.Err, "weir: warning: %s stopped within a round, whose steps are lost: "+
+		fmt.Fprintf(s.term.Err, "weir: warning: %s stopped within a round, whose steps may be lost: "+
 			"to make later pauses wait longer, continue with %s --drain TIME\n", words.ShortList(listIDs(late)), s.FormatCommand("start"))
 	}
 	return nil
