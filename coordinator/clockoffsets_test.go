@@ -18,6 +18,7 @@ import (
 	"weir/internal/suite"
 	"weir/protocol"
 	"weir/record"
+	"weir/replica"
 	"weir/transport"
 	"weir/transport/transporttest"
 )
@@ -172,6 +173,29 @@ func checkClock(t *testing.T, seen *terms, clock *skewed, c record.Clock) {
 		since := time.Duration(at * 1e9)
 		if off := clock.at(of.zero.Add(since)).Sub(c.Start.Add(since)); off.Abs().Seconds() > c.Within {
 			t.Errorf("after %v s the clock of %s was off by %v, more than %v s: %+v", at, c.Name, off, c.Within, c)
+		}
+	}
+}
+
+func TestSkewedClockIsNamedInAnyOrderOfSamples(t *testing.T) {
+	for _, order := range [][]string{{"leader", "skewed", "right", "stepped"}, {"stepped", "right", "skewed", "leader"}} {
+		core, logged := observer.New(zap.WarnLevel)
+		o := &machineObserver[float32]{
+			cfg: &Config{Node: "leader"}, log: zap.New(core), queueEntry: func(replica.Entry) {},
+			clockOffsets: map[workerProcessKey]*clockOffset{},
+		}
+		right, ahead := midnight.UnixNano(), midnight.Add(time.Hour).UnixNano()
+		samples := map[string]protocol.Exchange{
+			"leader":  {Time: 1, Sent: right, Heard: right},
+			"right":   {Time: 1, Sent: right, Heard: right},
+			"skewed":  {Time: 1, Sent: ahead, Heard: ahead},
+			"stepped": {Time: 1, Sent: ahead, Heard: right},
+		}
+		for _, name := range order {
+			o.addClockSampleLocked(workerProcessKey{name: name}, samples[name])
+		}
+		if logged.Len() != 1 || logged.All()[0].ContextMap()["of"] != "skewed" {
+			t.Errorf("order %v: want one warning of the skewed clock, got %v", order, logged.All())
 		}
 	}
 }

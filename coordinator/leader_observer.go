@@ -190,6 +190,7 @@ func (o *machineObserver[T]) addClockSampleLocked(who workerProcessKey, e protoc
 		return
 	}
 	c := o.clockOffsets[who]
+	isFirstOwnSample := c == nil && who == workerProcessKey{name: o.cfg.Node}
 	if c == nil {
 		c = &clockOffset{Clock: protocol.Clock{Name: who.name, Process: who.process}}
 		o.clockOffsets[who] = c
@@ -198,7 +199,11 @@ func (o *machineObserver[T]) addClockSampleLocked(who workerProcessKey, e protoc
 		o.queueEntry(replica.Clock(*last))
 		c.nextLogTime = 0
 	}
-	if e.Time == c.From {
+	if isFirstOwnSample { // earlier samples had nothing to be compared with
+		for _, other := range o.clockOffsets {
+			o.warnIfClockSkewed(other)
+		}
+	} else if e.Time == c.From {
 		o.warnIfClockSkewed(c)
 	}
 	if e.Time >= c.nextLogTime && c.High != 0 {
@@ -211,7 +216,7 @@ func (o *machineObserver[T]) addClockSampleLocked(who workerProcessKey, e protoc
 // second.
 func (o *machineObserver[T]) warnIfClockSkewed(c *clockOffset) {
 	own := o.clockOffsets[workerProcessKey{name: o.cfg.Node}]
-	if own == nil {
+	if own == nil || c.High == 0 { // no valid sample yet
 		return
 	}
 	if skew := time.Duration(max(c.Low-own.High, own.Low-c.High)); skew > time.Second {
