@@ -20,7 +20,7 @@ LEARNING_RATE = 0.01
 BUDGET = 48
 """`stop.steps` of the cells that follow a budget: twice what their scripts would take."""
 
-ERROR_STEP, KILL_STEP, INTERRUPT_STEP = 1, 4, 7
+ERROR_STEP, KILL_STEP, INTERRUPT_STEP = 2, 4, 7  # the error follows a checkpoint of round 1
 INTERRUPT_FILE = "interrupt"
 """Site 1 creates it when it waits for weir to be killed."""
 ERROR_TEXT = "this batch is unreadable"

@@ -99,6 +99,33 @@ def test_rounds_that_do_not_count_are_undone(folder):
     assert script.begin(b"") == 0  # as in weir check
 
 
+def start_script(*, has_checkpoint, rate=0.1):
+    script = Script()
+    script.optimizer.param_groups[0]["lr"] = rate
+    if has_checkpoint:
+        script.optimizer.state[script.model.bias]["momentum_buffer"] = torch.tensor([5.0])
+    script.kept.prepare_first_round(bytearray())
+    return script
+
+
+def test_a_checkpoint_from_an_unfinished_first_round_is_undone(folder):
+    start_script(has_checkpoint=False).train(1)
+    for _ in range(2):
+        assert start_script(has_checkpoint=True).begin(b"") == 0
+
+
+def test_a_checkpoint_from_before_the_run_stays(folder):
+    for _ in range(2):
+        assert start_script(has_checkpoint=True).begin(b"") == 5
+
+
+def test_an_edit_applies_while_no_round_has_counted(folder):
+    start_script(has_checkpoint=False)
+    for has_checkpoint in False, True:
+        script = start_script(has_checkpoint=has_checkpoint, rate=0.5)
+        assert script.optimizer.param_groups[0]["lr"] == 0.5
+
+
 @pytest.mark.parametrize(("rate", "warns"), [(0.1, False), (0.001, True)])
 def test_an_edited_learning_rate_is_not_replaced_silently(folder, rate, warns):
     first, second = Script(), Script()

@@ -71,6 +71,8 @@ DICT_TYPES = _since(_RELEASE_060)
 
 LOGGED_METRICS = _since(_RELEASE_070)
 """The callback records what a `transformers.Trainer` adds in `log`, or gets from an evaluator."""
+SAVED_INITIAL_STATE = _since(_RELEASE_070)
+"""`keep` also replaces a checkpoint that a script wrote in a first round that did not count."""
 
 
 def read_rules(welcome: Mapping[str, Any]) -> int:

@@ -264,6 +264,8 @@ class Rounds:
         self._module.load(self._requests.tensors)
         is_restored = False
         if self._kept is not None:
+            if self.number == 0 and self._rules in semantics.SAVED_INITIAL_STATE:
+                self._kept.prepare_first_round(state)
             is_restored = self._kept.restore(state, message.get("retain") or [])
         elif self.number == 0 and self._connection.wire is not None:
             self._warn_if_restarted(message["round"])

@@ -28,6 +28,7 @@ _MAX_INITIAL_BYTES = 16 << 20
 _PREFIX = "round-"
 _FIRST_ROUND_FILE = "first-round"
 _INITIAL = ""  # the name of the state before the first round
+_SAVED_INITIAL = f"{_PREFIX}0"  # the folder of that state
 _UNSAVED = None  # the name of a state that has no files
 
 
@@ -112,6 +113,25 @@ class Kept:
     def invalidate(self) -> None:
         """Notes that the objects have progressed in a round that does not count."""
         self._name = _UNSAVED
+
+    def prepare_first_round(self, client_state: bytearray) -> None:
+        """Undoes a script's own checkpoint from a first round that did not count.
+
+        A new process calls this before `restore`. If its optimisers have no state, it has loaded no
+        checkpoint: its objects, which an edit may have changed, are saved for later processes.
+
+        Args:
+            client_state: The state that came with `work`.
+
+        """
+        if _read_name(client_state) != _INITIAL:
+            return
+        optimizers = [x for x in self.objects if isinstance(x, torch.optim.Optimizer)]
+        if not any(self._ranks.gather(any(_find_shard(o).state for o in optimizers))):
+            self.save(0)
+        elif all(self._ranks.gather(self._path(_SAVED_INITIAL, self._ranks.rank).exists())):
+            self._load(_SAVED_INITIAL)
+        self._name = _INITIAL
 
     def restore(self, client_state: bytearray, retain: list[str]) -> bool:
         """Gives the objects the state that a round begins with, and removes outdated states.
@@ -228,6 +248,8 @@ class Kept:
 
         The newest other state stays: a worker that crashes now may not have recorded `current`.
         """
+        if _INITIAL in {current, *retained}:
+            retained = retained | {_SAVED_INITIAL}
         with contextlib.suppress(OSError):
             others = [
                 name for name in os.listdir(self._folder) if _is_name(name) and name != current
