@@ -105,24 +105,6 @@ func (k *backend) awaitPods(ctx context.Context) error {
 	})
 }
 
-// uploadProject sends a project that is too large for manifests to the pods that wait for it. It returns
-// its failures as notes, since the next poll tries again.
-func (k *backend) uploadProject(ctx context.Context, o observation) (notes []string) {
-	for _, p := range o.selectItems("Pod") {
-		if !k.IsUploaded || p.findState(unpackContainer).Running == nil {
-			continue
-		}
-		err := launch.PipeData(launch.CopyFile(k.JoinPath(launch.ProjectFile)), func(r io.Reader) error {
-			return k.runKubectl(ctx, r, nil, "exec", p.Metadata.Name, "--container="+unpackContainer, "--stdin", "--", podBinary,
-				"launch", "step", "install", podProject)
-		})
-		if err != nil && time.Since(p.Metadata.Created) > launch.MaxSilence { // the container ends as soon as it has the project
-			notes = append(notes, fmt.Sprintf("uploading the project to %s: %v", p.Metadata.Name, err))
-		}
-	}
-	return notes
-}
-
 // checkChangeable refuses to stop workers if the run has finished, or if a pod would never end.
 func (k *backend) checkChangeable(ctx context.Context, command string) (observation, error) {
 	if err := k.requireKind(command, launch.KubernetesRun); err != nil {
