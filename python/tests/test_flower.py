@@ -12,6 +12,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import threading
 import time
 from contextlib import suppress
 from functools import partial
@@ -74,10 +75,14 @@ def run_in_flower(prefix, strategy):
         100 + i: Context(1, 100 + i, {"partition-id": i}, RecordDict(), config)
         for i in range(CLIENTS)
     }
+    # The legacy loop calls clients from threads, and hides their errors. np.load parses a header
+    # with the module ast, which is not thread-safe in Python 3.11.
+    lock = threading.Lock()
 
     def deliver(message):
-        message.content = copy.deepcopy(message.content)
-        return cases[f"{prefix}client_app"](message, nodes[message.metadata.dst_node_id])
+        with lock:
+            message.content = copy.deepcopy(message.content)
+            return cases[f"{prefix}client_app"](message, nodes[message.metadata.dst_node_id])
 
     with suppress(ImportError):  # older versions have none
         from flwr.supercore.task_identity import TaskIdentity
