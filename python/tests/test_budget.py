@@ -84,6 +84,26 @@ def test_a_scheduler_returns_from_the_scripts_own_checkpoint(kind, rate):
         assert take_step(optimizer, scheduler) == expected[step]
 
 
+@pytest.mark.parametrize("kind", SCHEDULERS)
+def test_an_edited_rate_outlasts_a_restored_state(kind):
+    def build_with(rate):
+        optimizer = torch.optim.AdamW([torch.zeros(1, requires_grad=True)], rate)
+        if kind == "one cycle":  # it ignores the optimiser's rate
+            return optimizer, lr.OneCycleLR(optimizer, rate, LENGTH)
+        return optimizer, SCHEDULERS[kind](optimizer)
+
+    old, plain, edited = build_with(0.1), build_with(0.02), build_with(0.02)
+    expected = [take_step(*plain) for _ in range(LENGTH)]
+    for _ in range(9):
+        take_step(*old)
+    following = FollowingScheduler(edited[1], LENGTH)
+    for item, saved in zip(edited, old, strict=True):
+        item.load_state_dict(saved.state_dict())  # as keep does
+    for step in range(9, LENGTH):
+        following.place(RoundBudget(LENGTH), step)
+        assert take_step(*edited) == expected[step]
+
+
 def test_what_cannot_follow_is_named():
     optimizer, sequential = build("sequential")
     with pytest.raises(UnsupportedError, match="ReduceLROnPlateau depends on a metric"):
@@ -158,6 +178,14 @@ def test_one_client_takes_each_step_of_a_stretched_schedule(tmp_path, changes, a
     if args == {"keep": False, "crash": 9}:  # the new process counts from 0, and begins at step 8
         expected = expected[8:]
     assert rates[: len(expected)] == pytest.approx(expected)
+
+
+@full
+@pytest.mark.parametrize("follow, rate", [(True, 0.5 * 0.6), (False, 0.2)])
+def test_an_edited_rate_applies_or_is_named(tmp_path, follow, rate):
+    said = train(tmp_path, keep=True, crash=9, rate_after_crash=0.5, follow=follow)
+    assert read_rates(tmp_path)[8] == pytest.approx(rate)
+    assert ("keep has restored the old one" in said) != follow
 
 
 @full

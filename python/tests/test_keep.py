@@ -72,6 +72,7 @@ class Script:
     def begin(self, state, *retain):
         """Returns how many steps the optimiser remembers."""
         self.kept.restore(bytearray(state), [s.hex() for s in retain])
+        self.kept.warn_of_replaced_rates()
         return float(self.optimizer.state[self.model.bias].get("momentum_buffer", 0))
 
     def train(self, round):

@@ -10,7 +10,9 @@ import weir
 
 run = weir.join()
 model = torch.nn.Linear(1, 1, bias=False)
-optimizer = torch.optim.SGD(model.parameters(), 1.0)
+crashed = run.folder / "crashed"
+rate = run.args.get("rate_after_crash", 1.0) if crashed.exists() else 1.0
+optimizer = torch.optim.SGD(model.parameters(), rate)
 scheduler = torch.optim.lr_scheduler.LinearLR(optimizer, 1, 0, 10)
 counter = torch.nn.BatchNorm1d(1)  # an object with a state
 
@@ -26,9 +28,9 @@ def note_rate(*_):
 
 optimizer.register_step_pre_hook(note_rate)
 keep = [counter] if run.args.get("keep") else None
-run.attach(model, optimizer, keep=keep, follow_budget={scheduler: 10})
+lengths = {scheduler: 10} if run.args.get("follow", True) else None
+run.attach(model, optimizer, keep=keep, follow_budget=lengths)
 while not run.over:
-    crashed = run.folder / "crashed"
     if counter.num_batches_tracked == run.args.get("crash", -1) and not crashed.exists():
         crashed.touch()
         os.kill(os.getpid(), signal.SIGKILL)

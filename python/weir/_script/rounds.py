@@ -279,6 +279,8 @@ class Rounds:
             self._begin_overlap()
         else:
             self._train_from_version()
+        if self._kept is not None:
+            self._kept.warn_of_replaced_rates()
 
     def _warn_if_restarted(self, round: int) -> None:
         """Warns, in a process's first round, if an earlier process had state that is now lost."""

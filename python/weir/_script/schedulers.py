@@ -15,6 +15,9 @@ from torch.optim.lr_scheduler import LRScheduler
 from weir._protocol.budget import RoundBudget
 from weir._protocol.notices import UnsupportedError
 
+# Schedulers such as OneCycleLR store their rates in the optimiser, where `keep` would undo an edit.
+_RATE_KEYS = ("lr", "initial_lr", "max_lr", "min_lr")
+
 
 class _Snapshot(NamedTuple):
     position: int
@@ -41,7 +44,7 @@ class FollowingScheduler:
         self._parts = list(_list_parts(scheduler))
         for part in self._parts:
             _require_step_schedule(part)
-        self._keys = {"lr"}  # the optimiser's settings that the scheduler changes
+        self._keys = set(_RATE_KEYS)  # the optimiser's settings that belong to the scheduler
         if count_steps(scheduler):
             self._rewind()
         self._origin = self._round_start = self._latest = self._take_snapshot(0)

@@ -54,6 +54,7 @@ class Kept:
         self._module = module
         self._name: str | None = _INITIAL  # the name of the objects' state when this round began
         self._initial: io.BytesIO | None = None  # the state before the first round
+        self._rates_before_load: list[float] = []
         self._internal: list[Any] = []
         self._others: list[Any] = []
         self.objects: list[Any] = []
@@ -158,6 +159,19 @@ class Kept:
             self._write(self._initial)
         return is_loaded
 
+    def warn_of_replaced_rates(self) -> None:
+        """Warns if `restore` has undone an edited learning rate.
+
+        Call it after placing the schedulers of `follow_budget`, which set the script's rates.
+        """
+        given, self._rates_before_load = self._rates_before_load, []
+        if given and given != _read_initial_rates(self.objects):
+            warn(
+                "learning rate: the script sets another one than before, but keep has restored the "
+                "old one in the optimiser, so the edit may not apply. Undo it and resume with "
+                "another local.lr"
+            )
+
     def _path(self, name: str, rank: int) -> Path:
         return self._folder / name / f"rank-{rank}.pt"
 
@@ -187,15 +201,9 @@ class Kept:
                 f"{folder} has no state of rank {found.index(False)}: start the job with as many "
                 f"ranks as before, on a shared file system. {_DISCARD_ADVICE}"
             )
-        given = _read_initial_rates(self.objects)
+        self._rates_before_load = self._rates_before_load or _read_initial_rates(self.objects)
         with path.open("rb") as file:
             self._read(file, str(folder))
-        if given and given != _read_initial_rates(self.objects):
-            warn(
-                "learning rate: the script sets another one than before, but keep has restored the "
-                "old one in the optimiser, so the edit may not apply. Undo it and resume with "
-                "another local.lr"
-            )
         return True
 
     def _read(self, file: IO[bytes], where: str) -> None:
