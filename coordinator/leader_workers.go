@@ -315,7 +315,7 @@ func (l *leader[T]) checkOverdueRounds() {
 }
 
 // describeOpenRound returns what the worker of a hosted client reports of its round. A group's round has
-// such a report only if it waits for a single member.
+// such a report only if it waits for a single member, or for members that retry after errors.
 func (l *leader[T]) describeOpenRound(client uint32, seq uint64) alarms.OpenRound {
 	t, awaited := l.sessions, []uint32{client}
 	round := alarms.OpenRound{Client: client, Worker: t.clientHosts.get(client).name, Delays: new(protocol.Delays)}
@@ -323,10 +323,25 @@ func (l *leader[T]) describeOpenRound(client uint32, seq uint64) alarms.OpenRoun
 		round.Worker, awaited = l.groups.describeAwaitedMembers(client)
 	}
 	if len(awaited) != 1 {
+		if retrying := t.selectRetrying(awaited); len(retrying) > 0 {
+			round.Worker, round.Delays.IsRetrying = l.groups.listWorkers(retrying), true
+		}
 		return round
 	}
 	if host := t.clientHosts.get(awaited[0]); host != nil {
 		round.Works, round.DiskError, round.Delays = t.lastDownloadRoundByClient[awaited[0]] >= seq, host.diskError, t.readDelays(host)
 	}
 	return round
+}
+
+// selectRetrying returns those of the clients whose workers repeat a round that has failed.
+func (t *sessionTable) selectRetrying(clients []uint32) (retrying []uint32) {
+	for _, client := range clients {
+		if host := t.clientHosts.get(client); host != nil {
+			if delays := t.readDelays(host); delays != nil && delays.IsRetrying {
+				retrying = append(retrying, client)
+			}
+		}
+	}
+	return retrying
 }
