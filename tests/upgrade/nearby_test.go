@@ -23,6 +23,7 @@ func TestEveryActionHasANearbyProgram(t *testing.T) {
 			entries[line[:i]] = strings.Fields(line[i+1:])
 		}
 	}
+	isDefined := findTestFunctions(t)
 	recent, _, _ := strings.Cut(string(changelog), "\n## 0.2.0")
 	for _, section := range strings.Split(recent, "\n### Action needed")[1:] {
 		section, _, _ = strings.Cut(section, "\n#")
@@ -31,7 +32,7 @@ func TestEveryActionHasANearbyProgram(t *testing.T) {
 			for words, tests := range entries {
 				if strings.HasPrefix(action, words) {
 					isListed = true
-					requireTests(t, tests)
+					requireTests(t, tests, isDefined)
 					delete(entries, words)
 				}
 			}
@@ -45,15 +46,26 @@ func TestEveryActionHasANearbyProgram(t *testing.T) {
 	}
 }
 
-func requireTests(t *testing.T, names []string) {
+func requireTests(t *testing.T, names []string, isDefined func(name string) bool) {
 	t.Helper()
 	for _, name := range names {
 		if _, err := os.Stat("../../" + name); err == nil || strings.Contains(string(casesText), "-- "+name+".yaml --") {
 			continue
 		}
-		search := exec.CommandContext(t.Context(), "git", "grep", "--untracked", "-qE", "^(func|def) "+name+`\(`, "--", "../..")
-		if err := search.Run(); search.ProcessState != nil && search.ProcessState.ExitCode() == 1 { // it is 128 outside a repository
-			t.Errorf("testdata/nearby.txt: there is no test %s: %v", name, err)
+		if !isDefined(name) {
+			t.Errorf("testdata/nearby.txt: there is no test %s", name)
 		}
 	}
+}
+
+// findTestFunctions searches the repository once, and returns a function that reports whether a Go or Python test exists.
+// Outside a repository every name passes.
+func findTestFunctions(t *testing.T) (isDefined func(name string) bool) {
+	search := exec.CommandContext(t.Context(), "git", "grep", "--untracked", "-hoE", `^(func Test|def test)\w*\(`, "--", "../..")
+	found, err := search.Output()
+	if err != nil && search.ProcessState.ExitCode() != 1 { // 1 means no match
+		t.Logf("the names of functions are not checked: %v", err)
+		return func(string) bool { return true }
+	}
+	return func(name string) bool { return strings.Contains(string(found), " "+name+"(") }
 }
