@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -21,9 +22,12 @@ func configured(t *testing.T, sets []string) config.Config {
 	return cfg
 }
 
+// cachingMachine lets tests share data sets: a small run takes no longer than generating its data.
+var cachingMachine = problem.Machine{Data: os.Getenv("WEIR_DATA"), Shared: new(sync.Map)}
+
 func opened(t *testing.T, cfg config.Config) problem.Problem[float32] {
 	t.Helper()
-	p, err := cfg.OpenProblem(context.Background(), problem.Machine{Data: os.Getenv("WEIR_DATA")})
+	p, err := cfg.OpenProblem(context.Background(), cachingMachine)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,7 +67,7 @@ func TestLogRebuildsTheRun(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := load(t, "small.yaml", append([]string{"problem.model.kind=logistic", "stop.versions=12"}, sets...)...)
-			opened, err := cfg.OpenProblem(context.Background(), problem.Machine{})
+			opened, err := cfg.OpenProblem(context.Background(), cachingMachine)
 			if err != nil {
 				t.Fatal(err)
 			}

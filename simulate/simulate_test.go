@@ -119,7 +119,7 @@ func TestUpdatesNeedNoBytes(t *testing.T) {
 		t.Run(policy[0], func(t *testing.T) {
 			run := func(opt Options) (Result, *rows) {
 				r := &rows{}
-				opt.Rows = r
+				opt.Rows, opt.Machine = r, cachingMachine
 				result, err := Run(context.Background(), load(t, "small.yaml", policy...), opt)
 				if err != nil {
 					t.Fatal(err)
@@ -324,7 +324,7 @@ func checkTruncatedCheckpoints(t *testing.T, cfg config.Config, want error) {
 		if err := os.WriteFile(path, whole[:length], 0o666); err != nil {
 			t.Fatal(err)
 		}
-		_, err := Run(t.Context(), cfg, Options{Checkpoint: path, Resume: true})
+		_, err := Run(t.Context(), cfg, Options{Machine: cachingMachine, Checkpoint: path, Resume: true})
 		if !errors.Is(err, want) && !(length < len(checkpointHeaderFormat)-1 && errors.Is(err, errTruncatedCheckpoint)) {
 			t.Errorf("%d of %d bytes: %v", length, len(whole), err)
 		}
@@ -347,7 +347,7 @@ func TestCheckpointWithAWrongBit(t *testing.T) {
 		if err := os.WriteFile(path, damaged, 0o666); err != nil {
 			t.Fatal(err)
 		}
-		_, err := Run(t.Context(), cfg, Options{Checkpoint: path, Resume: true})
+		_, err := Run(t.Context(), cfg, Options{Machine: cachingMachine, Checkpoint: path, Resume: true})
 		if !strings.Contains(fmt.Sprint(err), "reading the checkpoint") {
 			t.Errorf("byte %d of %d: %v", at, len(whole), err)
 		}
@@ -366,7 +366,7 @@ func TestRecordAddsUp(t *testing.T) {
 	for _, policy := range slices.Concat(policies, informed) {
 		t.Run(policy[0], func(t *testing.T) {
 			r := &rows{}
-			result, err := Run(context.Background(), load(t, "small.yaml", policy...), Options{Rows: r})
+			result, err := Run(context.Background(), load(t, "small.yaml", policy...), Options{Machine: cachingMachine, Rows: r})
 			if err != nil {
 				t.Fatal(err)
 			}
