@@ -38,7 +38,7 @@ func topReference[T vec.Float](p []T, k int) []int {
 	for i := range order {
 		order[i] = i
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(abs(p[b]), abs(p[a])) })
+	slices.SortFunc(order, func(a, b int) int { return cmp.Or(cmp.Compare(abs(p[b]), abs(p[a])), cmp.Compare(a, b)) })
 	order = slices.DeleteFunc(order[:min(k, len(p))], func(i int) bool { return p[i] == 0 })
 	slices.Sort(order)
 	return order
