@@ -176,7 +176,7 @@ const (
 	IdleClientsExpire Behaviour = Release060
 )
 
-// The behaviours that release 0.7.0 introduces.
+// The behaviours that release 0.7.0 introduced.
 const (
 	// StepBudget provides stop.steps, whose admit commands and snapshots count optimiser steps.
 	StepBudget Behaviour = Release070
