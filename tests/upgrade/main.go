@@ -1,7 +1,7 @@
 // Command upgrade checks that an upgrade from each release to this source tree breaks nothing:
 //
-//	go run ./tests/upgrade                     the short form, as .ci/run upgrade
-//	go run ./tests/upgrade --full              every check, before a release
+//	go run ./tests/upgrade                     the short form, as .ci/run upgrade: the newest release
+//	go run ./tests/upgrade --full              every check of every release
 //	go run ./tests/upgrade --run resume/table  the checks whose names match
 //
 // The releases are those of docs/compatibility.md. Their binaries, tests, configs and schemas come
@@ -42,9 +42,9 @@ import (
 )
 
 type options struct {
-	Full    bool   `help:"Also run the slow checks, and all checks of the older releases."`
+	Full    bool   `help:"Also run the slow checks, and those of the older releases."`
 	Seed    uint64 `default:"1" help:"Seed of the short form's sample of the checks."`
-	Run     string `placeholder:"REGEXP" help:"Run only the checks whose names match, slow ones too."`
+	Run     string `placeholder:"REGEXP" help:"Run only the checks whose names match: slow ones and those of older releases too."`
 	List    bool   `help:"Print the names of the checks instead of running them."`
 	Times   int    `default:"1" help:"How often each check runs."`
 	Jobs    int    `help:"Checks that run at once (default: three for each core, since clusters mostly wait)."`
@@ -56,7 +56,7 @@ type options struct {
 
 func main() {
 	var o options
-	k := kong.Parse(&o, kong.Name("upgrade"), kong.Description("Checks this source tree against every release."))
+	k := kong.Parse(&o, kong.Name("upgrade"), kong.Description("Checks this source tree against the releases."))
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	k.FatalIfErrorf(checkUpgrades(ctx, o))
@@ -75,10 +75,8 @@ func checkUpgrades(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	// A pattern that begins with a release spares the builds of the others.
-	if i := slices.IndexFunc(releases, func(r release) bool { return strings.HasPrefix(o.Run, r.version+"/") }); i >= 0 &&
-		!strings.Contains(regexp.MustCompile(`\(.*\)`).ReplaceAllString(o.Run, ""), "|") {
-		releases = releases[i : i+1]
+	releases = selectReleases(releases, o)
+	if len(releases) == 1 {
 		maps.DeleteFunc(allowed, func(name string, _ []string) bool { return !strings.HasPrefix(name, releases[0].version+"/") })
 	}
 	work := o.Keep
@@ -116,11 +114,22 @@ func checkUpgrades(ctx context.Context, o options) error {
 	return errors.Join(r.runAll(ctx, slices.Repeat(checks, max(1, o.Times))), ctx.Err())
 }
 
-// The shares of the checks that the short form runs, as 1 in this many.
-const (
-	olderSampleDivisor  = 32 // of an older release's checks
-	schemaSampleDivisor = 4  // of the newest release's resumed and joined runs for single keys
-)
+// selectReleases returns the releases that must be built. The short form has only the newest, so
+// that its time does not grow with each release.
+func selectReleases(releases []release, o options) []release {
+	if !o.Full && o.Run == "" {
+		return releases[len(releases)-1:]
+	}
+	hasAlternatives := strings.Contains(regexp.MustCompile(`\(.*\)`).ReplaceAllString(o.Run, ""), "|")
+	named := slices.IndexFunc(releases, func(r release) bool { return strings.HasPrefix(o.Run, r.version+"/") })
+	if named < 0 || hasAlternatives {
+		return releases
+	}
+	return releases[named : named+1]
+}
+
+// schemaSampleDivisor makes the short form resume and join one in this many runs for single keys.
+const schemaSampleDivisor = 4
 
 // isSampled decides by the name, so a new check does not change the sample of the others.
 func isSampled(name string, seed uint64, divisor byte) bool {
@@ -148,7 +157,7 @@ type releasePair struct {
 	inputsDir    string // folder of the configs, trainers and data that both builds read
 }
 
-// collectChecks builds what is not cached, and returns the checks of all releases.
+// collectChecks builds what is not cached, and returns the checks of the releases.
 func collectChecks(ctx context.Context, o options, releases []release, work string) ([]check, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -179,10 +188,7 @@ func collectChecks(ctx context.Context, o options, releases []release, work stri
 		for _, c := range slices.Concat(p.apiChecks(), p.releaseTestChecks(), p.resumeChecks(), p.outputChecks(), p.programChecks(),
 			p.caseChecks(cases)) {
 			c.name = r.version + "/" + c.name
-			isEssential := strings.Contains(c.name, "/api/") || strings.Contains(c.name, "/output-kinds") ||
-				strings.Contains(c.name, "/"+nearbyCasePrefix) || strings.Contains(c.name, "/program/")
-			c.slow = c.slow || len(r.laterVersions) > 0 && !isEssential && !isSampled(c.name, o.Seed, olderSampleDivisor) ||
-				schemaCheckPattern.MatchString(c.name) && !isSampled(c.name, o.Seed, schemaSampleDivisor)
+			c.slow = c.slow || schemaCheckPattern.MatchString(c.name) && !isSampled(c.name, o.Seed, schemaSampleDivisor)
 			if c.needsPython && python == "" {
 				c.run = func(context.Context, string) ([]difference, error) { return nil, errNoPython }
 			}

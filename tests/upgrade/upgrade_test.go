@@ -140,17 +140,37 @@ func TestGoAPIFollowsSignatures(t *testing.T) {
 	}
 }
 
+func TestOnlyTheShortFormLeavesOutOlderReleases(t *testing.T) {
+	releases := []release{{version: "0.1.0"}, {version: "0.2.0"}, {version: "0.3.0"}}
+	for o, want := range map[options]string{
+		{}:                                "0.3.0",
+		{List: true}:                      "0.3.0",
+		{Full: true}:                      "0.1.0 0.2.0 0.3.0",
+		{Run: "resume/"}:                  "0.1.0 0.2.0 0.3.0",
+		{Run: "0.2.0/(new|join)/"}:        "0.2.0",
+		{Run: "0.2.0/new/|0.1.0/resume/"}: "0.1.0 0.2.0 0.3.0",
+	} {
+		var versions []string
+		for _, r := range selectReleases(releases, o) {
+			versions = append(versions, r.version)
+		}
+		if got := strings.Join(versions, " "); got != want {
+			t.Errorf("%+v: got %s, want %s", o, got, want)
+		}
+	}
+}
+
 func TestSampleFollowsItsSeed(t *testing.T) {
 	sample := func(seed uint64) (names []string) {
 		for i := range 10_000 {
-			if name := fmt.Sprint("0.1.0/new/", i); isSampled(name, seed, olderSampleDivisor) {
+			if name := fmt.Sprint("0.1.0/new/", i); isSampled(name, seed, schemaSampleDivisor) {
 				names = append(names, name)
 			}
 		}
 		return names
 	}
 	first := sample(1)
-	if want := 10_000 / olderSampleDivisor; len(first) < want*3/4 || len(first) > want*5/4 {
+	if want := 10_000 / schemaSampleDivisor; len(first) < want*3/4 || len(first) > want*5/4 {
 		t.Errorf("%d of 10,000 checks, want about %d", len(first), want)
 	}
 	if !slices.Equal(first, sample(1)) || slices.Equal(first, sample(2)) {
