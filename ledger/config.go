@@ -32,6 +32,8 @@ const (
 	RulesV6 Rules = semantics.Release050
 	// RulesV7 is the semantics version of release 0.6.0.
 	RulesV7 Rules = semantics.Release060
+	// RulesV8 is the semantics version of release 0.7.0.
+	RulesV8 Rules = semantics.Release070
 	// NewestRules is the semantics version of new runs.
 	NewestRules Rules = semantics.Newest
 )

@@ -19,7 +19,8 @@ func TestFormatNumbersOfRules(t *testing.T) {
 		{ledger.RulesV5, 5, 11, 9},
 		{ledger.RulesV6, 6, 12, 10},
 		{ledger.RulesV7, 7, 13, 11},
-		{ledger.NewestRules, 8, 14, 12},
+		{ledger.RulesV8, 8, 14, 12},
+		{ledger.NewestRules, 9, 15, 13},
 	} {
 		if n := int(c.rules); n != c.number || LogFormat+n != c.log || baseSnapshotFormat+n != c.snapshot {
 			t.Errorf("rules %d have log format %d and snapshot format %d, want %+v", n, LogFormat+n, baseSnapshotFormat+n, c)

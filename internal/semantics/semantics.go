@@ -14,9 +14,10 @@ const (
 	Release050 = 6
 	Release060 = 7
 	Release070 = 8
+	Release080 = 9
 
 	// Newest is the semantics version of new runs.
-	Newest = Release070
+	Newest = Release080
 )
 
 // Behaviour is something that runs do from a semantics version on. Its value is that version.
@@ -198,4 +199,10 @@ const (
 	ReportedDelays Behaviour = Release070
 	// AbsentScriptsAreNamed warns in the summary of scripts that may have missed the final model.
 	AbsentScriptsAreNamed Behaviour = Release070
+)
+
+// The behaviours that release 0.8.0 introduced.
+const (
+	// PooledMomentum provides outer.kind: pooled.
+	PooledMomentum Behaviour = Release080
 )
