@@ -15,6 +15,7 @@ from torch.overrides import TorchFunctionMode
 from weir._protocol.notices import warn
 from weir._torch.binding import Module
 from weir._torch.parallel import to_local
+from weir._torch.tracing import is_compiling, is_tracing
 
 _SAMPLE_SIZE = 256
 _WATCHED_EVALUATIONS = 3  # at version 0, a copy still equals the model
@@ -60,10 +61,15 @@ class EvaluationWatch:
         matches: set[bool] = set()
 
         def check_call(module: torch.nn.Module, _: Any) -> None:
-            if not torch.compiler.is_compiling() and id(module) in owners:
-                matches.add(_is_same(_take_sample(probe), loaded))
-                if True in matches:
-                    hook.remove()
+            if is_compiling() or id(module) not in owners:
+                return
+            if is_tracing():  # a sample would enter the trace, whose calls run no hook
+                self.stop()
+                matches.add(True)
+                return
+            matches.add(_is_same(_take_sample(probe), loaded))
+            if True in matches:
+                hook.remove()
 
         with (hook := register_module_forward_pre_hook(check_call)):
             yield
@@ -96,7 +102,7 @@ class _ReadWatch(TorchFunctionMode):
         self.has_read = False
 
     def __torch_function__(self, func: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
-        if torch.compiler.is_compiling():  # compiled code cannot be observed
+        if is_compiling() or is_tracing():  # such code cannot be observed
             self.has_read = True
         elif not self.has_read and getattr(func, "__name__", "") not in _METADATA_READS:
             self.has_read = self._holds([*args, *(kwargs or {}).values()])

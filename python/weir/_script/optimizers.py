@@ -17,6 +17,7 @@ from weir._protocol import semantics
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script.master_weights import HeldWeights
 from weir._torch.binding import Module
+from weir._torch.tracing import is_compiling
 
 _MAX_WAIT_STEPS = 100  # steps to wait for an iteration's last optimiser, which may be discarded
 _MAX_FOREIGN_STEPS = 1000  # consecutive steps on a copy of the model before the run fails
@@ -388,7 +389,7 @@ def unwrap_optimizer(optimizer: Any) -> Any:
 
 
 def _is_capturing() -> bool:
-    if torch.compiler.is_compiling():
+    if is_compiling():
         return False
     return bool(torch.cuda.is_initialized() and torch.cuda.is_current_stream_capturing())
 
