@@ -1,0 +1,6 @@
+# The processes of this run and their addresses, written by weir up.
+nodes:
+  - {id: node-1, host: 127.0.0.1, raft: 17125, nats: 17126, routes: 17127, http: 17128}
+workers:
+  - {id: worker-1, clients: 0-2}
+  - {id: worker-2, clients: 3-5}
