@@ -13,7 +13,8 @@ type Weighting interface {
 
 // Weightings is the table of all weightings.
 var Weightings = kind.NewTable("weighting",
-	shareWeightingKind, identicalWeightingKind, unbiasedWeightingKind, scoreWeightingKind, blockWeightingKind, samplesWeightingKind)
+	shareWeightingKind, identicalWeightingKind, unbiasedWeightingKind, scoreWeightingKind, blockWeightingKind, samplesWeightingKind,
+	stepsWeightingKind)
 
 // ByParticipation marks a Weighting that needs participation rates: Update.Inverse and
 // Update.Median.
@@ -34,6 +35,8 @@ type Update struct {
 	Quota   int     // the policy's fixed buffer size, or 0
 	Inverse float64 // 1 / the client's participation rate (its expected updates per window)
 	Median  float64 // median of Inverse over all clients
+
+	Steps float64 // optimiser steps of the update's round; 0 unless the run counts them
 }
 
 // Share weights updates by the client's fraction of all samples.
@@ -63,6 +66,16 @@ var samplesWeightingKind = kind.Kind[Weighting]{
 func (Samples) Weight(u Update) (weight, part float64) {
 	return float64(u.Samples * u.Factor), u.Samples
 }
+
+// Steps weights updates by the optimiser steps of their rounds.
+type Steps struct{}
+
+var stepsWeightingKind = kind.Kind[Weighting]{
+	Name: "steps", Doc: "proportional to the optimiser steps of each update, normalised; for machines that share a data set", Default: Steps{},
+}
+
+// Weight implements Weighting.
+func (Steps) Weight(u Update) (weight, part float64) { return float64(u.Steps * u.Factor), u.Steps }
 
 // Identical gives all updates the same weight.
 type Identical struct{}

@@ -109,6 +109,7 @@ func followNext(t *testing.T, printed string) {
 // No message of a run gives a value for a key, or a direction, unless that is listed here with its reason.
 func TestAllAdviceIsTested(t *testing.T) {
 	tested := "aggregate.quorum" + // TestQuorumHasItsGainAndPrice in package report
+		" local.overlap" + // TestCostlyTransfersAreToldOfEarly in package simulate
 		" checkpoint.best evaluate.every stop.target stop.versions clients.speed" + // these change what is kept or measured
 		" aggregate.max_norm aggregate.step aggregate.weights aggregate.kind problem.partition" // these messages say what the value means
 	advised := regexp.MustCompile(`(?m)^[^/]*?"[^"]*?(?:(?:raise|lower|smaller|larger|longer|try|set) ([a-z]+\.[a-z_]+)|\b([a-z]+\.[a-z_]+)=)`)

@@ -245,6 +245,7 @@ func (c *launchFetchCmd) reportOutcome(
 	}
 	if outcome == nil {
 		printHeadlineMetrics(term.Err, loaded)
+		printThroughput(term.Err, loaded)
 	}
 	if advice := adviseAfterFailedLaunch(l); advice != "" {
 		fmt.Fprintln(term.Err, "weir: "+advice)

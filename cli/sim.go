@@ -68,7 +68,7 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 	loaded, result, err := j.Simulate(ctx, simulate.Options{
 		Machine: c.describeMachine(p),
 		Opened: func(d *problem.Description) {
-			p.PrintDataSummary(d.Source(), d.Partition)
+			p.PrintDataSummary(j.Config.DescribeData(d), d.Partition)
 			p.PrintChoices(append(j.Config.DescribeRun().Choices, d.Choices...))
 		},
 		Progress: func(at simulate.Progress) {

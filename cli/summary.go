@@ -28,7 +28,6 @@ import (
 	"weir/record"
 	"weir/report"
 	"weir/report/causes"
-	"weir/report/chart"
 )
 
 // suggestFlowerNextCommand returns the overrides that are worth trying after a Flower app has run
@@ -87,6 +86,18 @@ func printHeadlineMetrics(out io.Writer, l *record.Loaded) {
 	}
 }
 
+// printThroughput compares the run with its fastest client alone.
+func printThroughput(out io.Writer, l *record.Loaded) {
+	t := report.MeasureThroughput(l)
+	if t == nil {
+		return
+	}
+	fmt.Fprintf(out, "  %-19s %s\n", "throughput", t.Describe())
+	for _, fact := range t.Interpret() {
+		fmt.Fprintf(out, "  %-19s %s\n", "", fact)
+	}
+}
+
 // printSummary prints the results of the run and suggests the next command.
 func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, quiet, asJSON bool) error {
 	s := l.Summary
@@ -127,8 +138,7 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 		}
 	}
 	if j.Config.Stop.Steps > 0 && s.VirtualSeconds > 0 && s.Steps > 0 {
-		fmt.Fprintf(out, "  %-19s %d of %d; %s samples a second\n", "steps", s.Steps, j.Config.Stop.Steps,
-			chart.Number(float64(s.Samples)/s.VirtualSeconds))
+		fmt.Fprintf(out, "  %-19s %d of %d; %s\n", "steps", s.Steps, j.Config.Stop.Steps, report.DescribeSampleRate(l))
 	}
 	for _, change := range l.Code.DescribeChanges() {
 		fmt.Fprintf(out, "  %-19s %s\n", "code", display.ReplaceUnprintable(change))
@@ -165,9 +175,7 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 	if lag := s.DownloadLag; lag != nil && lag.Distance > 0 {
 		fmt.Fprintf(out, "  %-19s %.0f%% of the distance that the server's model has travelled\n", "download lag", 100*lag.Fraction)
 	}
-	if t := report.MeasureThroughput(l); t != nil {
-		fmt.Fprintf(out, "  %-19s %s\n", "throughput", t.Describe())
-	}
+	printThroughput(out, l)
 	for _, phrase := range toPlainText(report.DescribeCostlyIncidents(l)) {
 		fmt.Fprintf(out, "  %-19s %s\n", "an incident cost", display.ReplaceUnprintable(phrase))
 	}

@@ -11,6 +11,8 @@ type Assignment struct {
 	Seq    uint64
 	Steps  int
 	Budget problem.BudgetPosition
+
+	EarlySteps, Overlap int
 }
 
 func (a *Assignments) add(next Assignment) { a[0], a[1] = a[1], next }

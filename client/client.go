@@ -196,7 +196,7 @@ func (c *Client[T]) Learn(n protocol.Note) {
 	switch {
 	case n.Seq > c.Seq:
 		c.Seq, c.Base, c.Awaited, c.Density = n.Seq, n.Base, n.Awaited, n.Density
-		c.Assignments.add(Assignment{n.Seq, n.Steps, n.Budget})
+		c.Assignments.add(Assignment{n.Seq, n.Steps, n.Budget, n.EarlySteps, n.Overlap})
 	case n.Seq == c.Seq:
 		c.Awaited = c.Awaited && n.Awaited // a finished round never becomes awaited again
 	}

@@ -24,13 +24,26 @@ type Rules struct {
 	emaCoefficient     float64
 	sendsFirstInFull   bool
 	statisticsAsValues bool
-	hasBudget          bool
+	stepsKey           string // the config key that needs the steps of each round; empty if none does
 	stepRule           fleet.StepRule
 }
 
 // NewRules returns the rules of a run with the given seed.
 func NewRules(run ledger.Config, seed uint64, steps fleet.StepRule) Rules {
-	return Rules{seed, run.Uptake(), run.SendsFirstInFull(), run.Rules.AveragesValues(), run.Stop.Steps > 0, steps}
+	return Rules{seed, run.Uptake(), run.SendsFirstInFull(), run.Rules.AveragesValues(), findStepsKey(run, steps), steps}
+}
+
+// findStepsKey returns a config key that needs the steps of each round, or "".
+func findStepsKey(run ledger.Config, steps fleet.StepRule) string {
+	switch {
+	case run.Stop.Steps > 0:
+		return "stop.steps"
+	case steps.ShortensSlowRounds:
+		return "local.shorten_slow_rounds"
+	case run.WeighsSteps:
+		return "outer.kind: pooled or aggregate.weights: steps"
+	}
+	return ""
 }
 
 // NewRound returns what a trainer learns of round seq, apart from the amount of work.
@@ -52,12 +65,8 @@ func (c *Client[T]) PredictStart(r Rules, o outer.Optimiser, newest, before *led
 // CompleteRound scales the update of a shortened round. The round fails if the run depends on its
 // steps, and its report has none.
 func CompleteRound[T vec.Float](r Rules, codec *compress.Codec[T], round *problem.Round, report *problem.Report, delta []T) error {
-	if report.Steps == 0 && (r.hasBudget || r.stepRule.ShortensSlowRounds) {
-		key := "stop.steps"
-		if !r.hasBudget {
-			key = "local.shorten_slow_rounds"
-		}
-		what := key + " needs the optimiser steps of each round, but the trainer reports none: return weir.TrainResult(loss, samples, steps)"
+	if report.Steps == 0 && r.stepsKey != "" {
+		what := r.stepsKey + " needs the optimiser steps of each round, but the trainer reports none: return weir.TrainResult(loss, samples, steps)"
 		return &problem.Failure{What: what, Err: errors.New(what)}
 	}
 	// A round that ends early of its own accord, as a script's last does, is not scaled for that.
@@ -140,8 +149,8 @@ func (m *Measures) AddTo(r *protocol.Report) {
 }
 
 // NewAdmission returns the command that asks the ledger to admit a reported update. Only the
-// commands of a run with a step budget have the steps.
-func NewAdmission(now int64, id compress.ID, r *protocol.Report, hasBudget bool) ledger.Command {
+// commands of a run that counts steps have them.
+func NewAdmission(now int64, id compress.ID, r *protocol.Report, countsSteps bool) ledger.Command {
 	cosine := selection.Unknown()
 	if r.Cosine != nil {
 		cosine = *r.Cosine
@@ -150,7 +159,7 @@ func NewAdmission(now int64, id compress.ID, r *protocol.Report, hasBudget bool)
 		Kind: ledger.Admit, Time: now, Client: id.Client, Seq: id.Seq, Base: id.Base, Samples: uint64(r.Samples),
 		Loss: r.TrainLoss(), RMS: r.RMS, Cosine: cosine, Norm: r.Norm, Value: r.Effective(), Size: uint64(r.Size),
 	}
-	if hasBudget {
+	if countsSteps {
 		c.Steps = uint64(r.Steps)
 	}
 	return c

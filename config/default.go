@@ -91,6 +91,9 @@ func resolve(file string, given settings) (Config, *decoder) {
 		if c.hasOwnedBlocks() && c.Compress.Feedback == defaultEControl {
 			c.Compress.Feedback = compress.Forget{}
 		}
+		if c.Local.HasAutoOverlap() && !c.Uses(overlapKey) { // the problem cannot overlap
+			c.Local.Overlap = 0
+		}
 		c.Compress.Headroom = c.Selection.Headroom()
 		next := c.deriveDefaults(given)
 		if maps.EqualFunc(implied, next, func(a, b setting) bool { return a.rawValue == b.rawValue }) {
@@ -129,6 +132,7 @@ func (c *Config) deriveDefaults(given settings) settings {
 		d.addImpliedSettings(newCause("problem.dataset has LEAF's users"), "problem.partition.kind=natural")
 	}
 	c.deriveClipDefaults(d)
+	c.derivePooledDefaults(d)
 	c.deriveMemoryDefaults(d)
 	if _, buffers := c.Aggregate.Policy.(aggregate.FedBuff); buffers && c.InFlight() < 2*aggregate.DefaultSize {
 		// With a larger size, every window would wait for the slowest client.

@@ -3,6 +3,7 @@ package config
 import (
 	"strings"
 
+	"weir/fleet/speed"
 	"weir/internal/semantics"
 	"weir/problem/program"
 )
@@ -14,7 +15,8 @@ type Emulation struct{ Speeds, Links bool }
 // gives speeds. The rounds of a built-in problem take microseconds, so they always follow the config.
 func (c Config) LocalEmulation() Emulation {
 	_, isTrainer := c.Problem.Config.(program.Config)
-	hasSpeeds := c.IsSet("clients.speed") || len(c.Clients.Durations) > 0 || c.Clients.File != ""
+	statesTimes := c.IsSet("clients.speed") && c.Clients.Speed.Distribution != speed.Equal{}
+	hasSpeeds := statesTimes || len(c.Clients.Durations) > 0 || c.Clients.File != ""
 	return Emulation{
 		Speeds: hasSpeeds || !isTrainer || !semantics.Has(c.Rules(), semantics.RealTrainerSpeeds),
 		Links:  c.isOn("clients.link.up") || c.isOn("clients.link.down") || c.isOn("clients.link.latency"),

@@ -56,7 +56,7 @@ func (c Config) inheritUnsetKeys(run []byte, rules ledger.Rules) (Config, error)
 		return c, errors.New(differs[0])
 	}
 	for _, u := range next.unusedKeys() {
-		if c.origin.explicitSettings.has(u.Key) {
+		if c.origin.explicitSettings.demandsUse(u.Key) {
 			return c, fmt.Errorf("%s: set here, and not used by the run's %s", u.Key, u.By)
 		}
 		given.remove(u.Key)

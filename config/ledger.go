@@ -29,6 +29,7 @@ func (c Config) Ledger() ledger.Config {
 		RoundSteps: c.localSettings().Steps,
 		HasProbes:  c.Local.ShortenSlowRounds || c.Local.StepsBySpeed > 0 && c.Stop.Steps > 0,
 	}
+	l.WeighsSteps = c.weighsSteps()
 	l.MaxClients, l.GrowsConcurrency = c.Clients.Maximum, c.Clients.Maximum > 0 && c.Clients.Concurrency == 0
 	l.StatesFedBuff = c.statesFedBuff()
 	_, l.ClientPrivacy = c.Privacy.Client()
@@ -58,7 +59,9 @@ func (c Config) BoundsSimulation() bool {
 // Fleet returns the clients' simulated machines. Measured machines need the problem's description
 // d, to scale a round's time by its number of samples if the problem can predict that number.
 func (c Config) Fleet(d *problem.Description) *fleet.Fleet {
-	w := fleet.Work{Budget: c.Local.Budget, StepRule: c.Local.StepRule(), Overlap: c.Local.Overlap, FullSteps: c.localSettings().Steps}
+	w := fleet.Work{
+		Budget: c.Local.Budget, StepRule: c.Local.StepRule(), Overlap: c.localSettings().Overlap, FullSteps: c.Local.CountFullSteps(),
+	}
 	if p, planned := c.Problem.Config.(problem.Planned); planned && d != nil {
 		w.Samples = func(client int, epochs float64, steps int) int {
 			return p.Plan(c.localSettings(), d.Samples[client], problem.Round{Epochs: epochs, Steps: steps})

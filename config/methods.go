@@ -98,6 +98,7 @@ var methodTitles = map[string]string{
 	"staleness.kind=gap":       "CO2's gap penalty",
 	"outer.kind=sgd":           "outer SGD", "outer.kind=nesterov": "outer Nesterov momentum", "outer.kind=adam": "FedAdam",
 	"outer.kind=co2": "CO2's outer momentum", "outer.kind=heloco": "HeLoCo", "outer.kind=halpern": "Halpern iteration",
+	"outer.kind=pooled":      "pooled momentum",
 	"selection.kind=program": "own selection function", "staleness.kind=table": "staleness discount from a table",
 	"selection.kind=size": "selection by data size", "selection.kind=all": "full participation",
 	"selection.kind=powerofchoice": "Power-of-Choice", "selection.kind=oort": "Oort", "selection.kind=heteroselect": "HeteRo-Select",
@@ -223,6 +224,9 @@ func (c Config) describeLocalTraining() string {
 			}
 			parts = append(parts, text)
 		}
+	}
+	if c.Local.HasAutoOverlap() {
+		parts[len(parts)-1] = "overlap as needed" // in place of a number of steps
 	}
 	if c.Local.ShortenSlowRounds {
 		parts = append(parts, "fewer for slow clients")

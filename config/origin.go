@@ -100,6 +100,8 @@ func (c Config) formatValue(key string, v reflect.Value) string {
 		return "adaptive"
 	case key == maxNormKey && c.origin != nil && c.origin.isUnboundedSimulation:
 		return "0"
+	case key == overlapKey && c.Local.HasAutoOverlap():
+		return "auto"
 	}
 	return kind.Text(v)
 }

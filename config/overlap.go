@@ -1,19 +1,37 @@
 package config
 
-// TrainsDuringTransfers reports whether clients continue to train while their updates travel.
-func (l Local) TrainsDuringTransfers() bool { return l.Pipeline > 0 || l.Overlap > 0 }
+import (
+	"weir/internal/semantics"
+	"weir/kind"
+)
+
+const overlapKey = "local.overlap"
+
+// TrainsDuringTransfers reports whether clients may continue to train while their updates travel.
+func (l Local) TrainsDuringTransfers() bool { return l.Pipeline > 0 || l.Overlap != 0 }
+
+// HasAutoOverlap reports whether local.overlap is auto.
+func (l Local) HasAutoOverlap() bool { return l.Overlap == kind.Auto }
+
+// HidesTransferTimes reports whether a cluster cannot tell its clients' transfers from their training.
+// The log of a run that plans its rounds says for how long the two have overlapped.
+func (c *Config) HidesTransferTimes() bool {
+	return c.Local.TrainsDuringTransfers() && !c.PlansRounds()
+}
 
 // checkOverlap checks the requirements of local.overlap: docs/communication.md#overlap.
 func (c *validator) checkOverlap() {
 	l := c.Local
-	if l.Overlap == 0 || !c.Uses("local.overlap") {
+	if l.HasAutoOverlap() {
+		c.requireBehaviour(semantics.AutoOverlap, overlapKey)
+	} else if l.Overlap == 0 || !c.Uses(overlapKey) {
 		return
 	}
-	steps := c.localSettings().Steps
-	c.require(steps > 0, "local.overlap", "needs local.steps or local.steps_by_speed: it is a part of a round's steps")
-	c.require(l.Overlap < steps, "local.overlap", "must be below the %d steps of a round", steps)
-	c.require(l.Pipeline == 0, "local.overlap", "needs local.pipeline 0: both hide the same transfers")
-	c.require(!c.hasOwnedBlocks(), "local.overlap",
+	steps := l.CountFullSteps()
+	c.require(steps > 0, overlapKey, "needs local.steps or local.steps_by_speed: it is a part of a round's steps")
+	c.require(l.Overlap < steps, overlapKey, "must be below the %d steps of a round", steps)
+	c.require(l.Pipeline == 0, overlapKey, "needs local.pipeline 0: both hide the same transfers")
+	c.require(!c.hasOwnedBlocks(), overlapKey,
 		"must be 0 when each client owns a block of the model: a round must start from a model that has the client's last update")
 	c.require(c.InFlight() == c.Clients.Count, "clients.concurrency",
 		"must be 0 (all clients) with local.overlap: a client begins its next round before it could be selected")

@@ -177,7 +177,7 @@ func (c Config) localSettings() problem.Local {
 	l := c.Local
 	return problem.Local{
 		LR: l.LR, Momentum: l.Momentum, WeightDecay: l.WeightDecay, Clip: l.Clip, Prox: l.Prox,
-		Batch: int(l.Batch), Epochs: l.Epochs, Steps: max(l.Steps, l.StepsBySpeed), Overlap: l.Overlap,
+		Batch: int(l.Batch), Epochs: l.Epochs, Steps: l.CountFullSteps(), Overlap: max(0, l.Overlap), HasAutoOverlap: l.HasAutoOverlap(),
 	}
 }
 
@@ -195,6 +195,14 @@ func Open[T problem.Float](ctx context.Context, c Config, on problem.Machine) (p
 		)
 	}
 	return p, nil
+}
+
+// DescribeData returns the summary of a problem's data, for display.
+func (c *Config) DescribeData(d *problem.Description) string {
+	if w := c.Aggregate.Weights; d.Unweighted && (w == aggregate.Samples{} || w == aggregate.Steps{}) { // they need no sizes
+		return "the trainer reports no sample counts of its clients' data"
+	}
+	return d.Source()
 }
 
 // Fits returns an error if the opened problem does not match the config. Every client must have

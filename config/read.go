@@ -94,6 +94,8 @@ func (r *decoder) decodeValue(v reflect.Value, key string, k *kind.Key, s *setti
 		return r.decodeList(v, key, k, *s)
 	case isMap || isList:
 		return errors.New("must be a single value, not a list or a section")
+	case k.AllowsAuto:
+		return readNumberOrAuto(v, k, s)
 	default:
 		err := readScalar(v, s.rawValue, s.node != nil && isQuoted(s.node))
 		d, notTime := time.ParseDuration(s.rawValue)
@@ -105,6 +107,21 @@ func (r *decoder) decodeValue(v reflect.Value, key string, k *kind.Key, s *setti
 			err = fmt.Errorf("%w of %s", err, k.Unit)
 		}
 		return err
+	}
+	return nil
+}
+
+// readNumberOrAuto decodes the setting of a key with kind.Key.AllowsAuto.
+func readNumberOrAuto(v reflect.Value, k *kind.Key, s *setting) error {
+	if s.rawValue == "auto" {
+		v.SetInt(kind.Auto)
+		return nil
+	}
+	if err := readScalar(v, s.rawValue, s.node != nil && isQuoted(s.node)); err != nil {
+		return fmt.Errorf("%w, or auto", err)
+	}
+	if k.IsAuto(v) { // only the word has that meaning
+		return fmt.Errorf("must %s", k.Range)
 	}
 	return nil
 }

@@ -17,6 +17,9 @@ func (l Local) StepRule() fleet.StepRule {
 	return fleet.StepRule{Steps: l.StepsBySpeed}
 }
 
+// CountFullSteps returns the steps of a round that is not shortened, or 0 if the config does not state them.
+func (l Local) CountFullSteps() int { return max(l.Steps, l.StepsBySpeed) }
+
 // requireBehaviour rejects a key in a run that keeps the semantics version of a release without it.
 func (c *validator) requireBehaviour(b semantics.Behaviour, key string) {
 	c.require(semantics.Has(c.Rules(), b), key, "is not available in a run or sweep that an earlier release of weir began: start a new one")

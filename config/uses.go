@@ -94,6 +94,12 @@ func (s settings) removeKeysOfReplacedKinds(c Config, file settings) bool {
 	return removed
 }
 
+// demandsUse reports whether a key is set to a value that must have an effect. local.overlap: auto
+// asks for overlap only where the problem has it.
+func (s settings) demandsUse(key string) bool {
+	return s.has(key) && (key != overlapKey || s[key].rawValue != "auto")
+}
+
 // checkUnusedKeys rejects keys that are set but have no effect.
 func (c *validator) checkUnusedKeys() {
 	if c.origin == nil {
@@ -103,7 +109,7 @@ func (c *validator) checkUnusedKeys() {
 		// With owned blocks, econtrol resolves to forget if its keys have their defaults, which may be written.
 		isOfEControl := u.By == "compress.feedback" && c.origin.explicitSettings[u.By].rawValue == "econtrol" &&
 			slices.Contains(u.For, "econtrol")
-		if c.origin.explicitSettings.has(u.Key) && !isOfEControl {
+		if c.origin.explicitSettings.demandsUse(u.Key) && !isOfEControl {
 			c.addError(c.keyToReport(u.Key), "needs %s %s, not %s", u.By, kind.Or(u.For), c.selectedKinds()[u.By])
 		}
 	}

@@ -99,6 +99,9 @@ func (c Config) encodeSettings(form yamlForm) (*yaml.Node, storedOrigin) {
 			return
 		}
 		n, first := valueNode(v), explicit[key].movedFrom
+		if k.IsAuto(v) {
+			n.Value = "auto"
+		}
 		_, isPath := v.Addr().Interface().(kind.Located) // paths are absolute, so their default would differ in another folder
 		hasMoved := first != nil && (isPath || slices.Contains(commandKeys, key))
 		switch {

@@ -36,7 +36,7 @@ type update struct {
 // admissionEntry returns the log entry that asks the ledger to admit the update, without the
 // frames.
 func (u *update) admissionEntry(now int64, run *config.Config) *replica.Admission {
-	c := client.NewAdmission(now, compress.ID{Client: u.client, Seq: u.seq, Base: u.baseVersion}, &u.report, run.Stop.Steps > 0)
+	c := client.NewAdmission(now, compress.ID{Client: u.client, Seq: u.seq, Base: u.baseVersion}, &u.report, run.CountsSteps())
 	c.Fault, c.Why, c.FromV3Worker = u.rejectionReason, u.trainerError, u.fromV3Worker
 	return &replica.Admission{Command: c, Report: u.report}
 }

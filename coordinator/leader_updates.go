@@ -192,6 +192,9 @@ func (q *updateQueue[T]) recordArrival(u *update, now int64) {
 	q.proposedRoundByClient[u.client] = u.seq
 	u.report.Logged = q.assignmentLatencyNanos[u.client]
 	u.report.Waits = q.waits.collectWaits(q.cfg.Run.Rules(), u.client, &u.report)
+	if !q.cfg.Run.PlansRounds() { // the log of any other run must stay readable by the release that began it
+		u.report.Overlapped = 0
+	}
 	if u.rejectionReason == ledger.None && !q.cfg.hasFixedDurations() {
 		took := q.estimateTransferTime(u, now)
 		q.alarms.RecordRoundTimes(u.client, u.worker, u.seq, &u.report, took)
@@ -204,16 +207,16 @@ func (q *updateQueue[T]) recordArrival(u *update, now int64) {
 }
 
 // estimateTransferTime estimates the network time of an update that arrives now: the time since its
-// assignment, minus replication, queueing and computation. Clients that train during their
-// transfers report their blocked time instead.
+// assignment, minus replication, queueing and computation. Where training hides the
+// transfers, clients report their blocked time instead.
 func (q *updateQueue[T]) estimateTransferTime(u *update, now int64) time.Duration {
 	r := &u.report
-	if q.cfg.Run.Local.TrainsDuringTransfers() {
+	if q.cfg.Run.HidesTransferTimes() {
 		return time.Duration(r.Blocked)
 	}
 	var assigned int64
 	q.loop.withLockedState(func(s *replica.State[T]) { assigned = s.Clients[u.client].Assigned })
-	return time.Duration(now - assigned - r.Logged - r.Queued - r.Computed)
+	return time.Duration(now - assigned - r.Logged - r.Queued - r.Computed + r.Overlapped)
 }
 
 // proposeEarlyFrames empties an update's buffer, and leaves in u.frames what the admission needs. It

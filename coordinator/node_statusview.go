@@ -63,7 +63,7 @@ func (n *node[T]) publishStatusLocked() {
 		s.run.TrainLoss, s.run.Staleness = row.TrainLoss, row.StalenessMean
 	}
 	if p := n.state.Problem; p != nil {
-		s.run.Data, s.run.Partition, s.run.Choices = p.Source(), p.Partition, p.Choices
+		s.run.Data, s.run.Partition, s.run.Choices = n.cfg.Run.DescribeData(p), p.Partition, p.Choices
 	}
 	s.node = web.NodeStatus{
 		Version: l.Version(), Digest: digest.Digest, DigestAt: digest.Version, LogBytes: n.snapshots.bytesSinceSnapshot,

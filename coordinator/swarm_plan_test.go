@@ -59,6 +59,7 @@ var runOptions = []string{
 	"selection.kind=logged", aggregationProgram, "clients={count: 4, arrivals: [3, 6]}", "clients={count: 4, maximum: 6}",
 	"compress.kind=topk", "compress.down.kind=topk", "compress.down.format=int8", "problem.diverged=true", "problem.broken=2",
 	"stop={versions: 0, steps: 150}", "local={steps: 3, shorten_slow_rounds: true}",
+	"outer.kind=pooled", "local={steps_by_speed: 4}",
 }
 
 const aggregationProgram = "aggregate={combine: program, command: [mean]}"

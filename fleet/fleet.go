@@ -135,11 +135,23 @@ func (f *Fleet) Compute(client uint32, seq uint64) int64 {
 // is gap after the end of the previous round's training: docs/communication.md#overlap. It is 0
 // with clients.durations, which fixes the time from assignment to arrival.
 func (f *Fleet) Overlapped(client uint32, seq uint64, gap int64) int64 {
-	if f.overlap == 0 || f.exactCycleTimes {
+	if f.overlap == 0 {
 		return 0
 	}
-	steps := int64(cmp.Or(f.Steps(client), f.fullSteps))
-	early := int64(f.overlap) * steps / int64(f.fullSteps)
+	return f.OverlappedSteps(client, seq, f.CountOverlapSteps(cmp.Or(f.Steps(client), f.fullSteps)), gap)
+}
+
+// CountOverlapSteps returns the steps that a fixed local.overlap lets a client take after a round of the given steps.
+func (f *Fleet) CountOverlapSteps(steps int) int {
+	return int(int64(f.overlap) * int64(steps) / int64(f.fullSteps))
+}
+
+// OverlappedSteps is Overlapped for a round of which the client takes early steps before its model arrives.
+func (f *Fleet) OverlappedSteps(client uint32, seq uint64, early int, gap int64) int64 {
+	if early == 0 || f.exactCycleTimes {
+		return 0
+	}
+	steps := cmp.Or(f.Steps(client), f.fullSteps)
 	return max(0, min(gap, int64(float64(f.Compute(client, seq))*float64(early)/float64(steps))))
 }
 

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -74,10 +75,15 @@ func (f *Fleet) assignStepsBySpeed(rule StepRule) {
 	}
 }
 
+// StepTime returns a client's typical time for a step, under a StepRule.
+func (f *Fleet) StepTime(client uint32) int64 {
+	return f.computeTimes[client] / int64(f.localSteps[client])
+}
+
 // ComputeSteps is Compute for a round with the given steps, which may differ from those at the client's
 // typical speed. With 0 steps the round is as configured.
 func (f *Fleet) ComputeSteps(client uint32, seq uint64, steps int) int64 {
-	typical := f.Steps(client)
+	typical := cmp.Or(f.Steps(client), f.fullSteps)
 	if steps == 0 || steps == typical {
 		return f.Compute(client, seq)
 	}

@@ -19,6 +19,7 @@ import (
 //	range    the valid interval: [0,) by default, (0,1], [1,100]; (,) allows any number
 //	options  the allowed strings, separated by commas
 //	most     another key, such as clients.count, whose value is this key's maximum
+//	auto     true for a whole number that may also be the word auto, which the field holds as Auto
 //	example  a valid value, for a key without a usable default
 //	before   the value implied by a stored config that predates the key, if not the default
 //	method   whether a run's description shows the key: + or a title if so, - if not; by default as its section
@@ -31,9 +32,16 @@ type Key struct {
 	Most            string // names the key whose value is this key's maximum
 	Before          string // legacy value: the behaviour of releases that lack the key; empty for other keys
 	Method          string
+	AllowsAuto      bool
 	fieldIndex      []int
 	isSection       bool // cached result of IsSection, for Walk
 }
+
+// Auto is the value of a whole number that a config gives as auto.
+const Auto = -1
+
+// IsAuto reports whether v, a value of the key, stands for the word auto.
+func (k *Key) IsAuto(v reflect.Value) bool { return k.AllowsAuto && v.Int() == Auto }
 
 // List returns the kinds that the key selects among, or nil if the key does not select a kind.
 func (k *Key) List() *List { return registries[k.Type] }
@@ -71,6 +79,7 @@ func Keys(t reflect.Type) []Key {
 			Name: name, Doc: f.Tag.Get("doc"), Unit: f.Tag.Get("unit"), Example: f.Tag.Get("example"), Most: f.Tag.Get("most"),
 			Before: f.Tag.Get("before"), Method: f.Tag.Get("method"), Type: f.Type, fieldIndex: []int{i}, isSection: IsSection(f.Type),
 		}
+		k.AllowsAuto = f.Tag.Get("auto") == "true"
 		if options := f.Tag.Get("options"); options != "" {
 			k.Options = strings.Split(options, ",")
 		}
@@ -222,6 +231,8 @@ func (k *Key) validateValue(name string, v reflect.Value) (faults Faults) {
 			fault("must be one of %s", strings.Join(k.Options, ", "))
 		}
 		return faults
+	case k.IsAuto(v):
+		return nil
 	case v.CanFloat():
 		number = v.Float()
 	case v.CanInt():

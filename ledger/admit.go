@@ -185,6 +185,7 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 		Factor:    discount,
 		Score:     d.Choice.Score,
 		Samples:   float64(c.Samples),
+		Steps:     float64(c.Steps),
 	})
 	if d.Scaling.Applied {
 		weight = float64(weight * d.Scaling.Weight)
@@ -192,9 +193,11 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 	d.Verdict, d.Weight, d.Discount = Admitted, weight, discount
 	l.weightNormaliser += part
 	l.recordStalenessDiscount(weight, discount)
-	l.windowUpdates = append(l.windowUpdates, Update{
-		Client: c.Client, Seq: c.Seq, Staleness: d.Staleness, Weight: weight, Loss: c.Loss, Norm: c.Norm,
-	})
+	update := Update{Client: c.Client, Seq: c.Seq, Staleness: d.Staleness, Weight: weight, Loss: c.Loss, Norm: c.Norm}
+	if l.config.WeighsSteps { // only then does a snapshot have them
+		update.Steps = c.Steps
+	}
+	l.windowUpdates = append(l.windowUpdates, update)
 	l.verdictCounts.Admitted++
 	l.stalenessHistogram.Add(d.Staleness)
 }

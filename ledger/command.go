@@ -75,7 +75,7 @@ type Command struct {
 	Value   float64 // measure: value of the stop.target metric; admit: effective sample size / samples, 0 if not reported
 	Why     string  // stop, leave: the reason; admit: the error message of a failed round; at most 255 bytes
 	Size    uint64  // admit: size of the client's dataset, with Config.SizedLater
-	Steps   uint64  // admit: optimiser steps of the round, with Bounds.Steps
+	Steps   uint64  // admit: optimiser steps of the round, if Config.CountsSteps
 
 	// FromV3Worker marks an admit that a worker of release 0.2.0 sent to a run with later rules. Such a
 	// worker encodes its updates with the EMA coefficient of RulesV3.

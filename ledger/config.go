@@ -63,6 +63,8 @@ type Config struct {
 
 	// RoundSteps is the configured number of optimiser steps in a round, or 0 if it is not known in advance.
 	RoundSteps int
+	// WeighsSteps says that the weights or the server optimiser depend on each update's optimiser steps.
+	WeighsSteps bool
 	// HasProbes says that a client's first round may be a short one, which measures its speed.
 	HasProbes bool
 
@@ -74,6 +76,9 @@ type Config struct {
 	ClientPrivacy bool // updates are clipped and versions get noise; see Model.Noise
 	SamplePrivacy bool // updates have the noise of DP-SGD, which weights and the norm bound allow for
 }
+
+// CountsSteps reports whether admit commands have Command.Steps.
+func (c Config) CountsSteps() bool { return c.Stop.Steps > 0 || c.WeighsSteps }
 
 // Bounds holds the stop conditions of a run, which stops at the first one it reaches. A zero field
 // sets no limit.
@@ -123,6 +128,9 @@ func (c Config) Validate() error {
 	}
 	if c.Stop.Steps > 0 && !semantics.Has(c.Rules, semantics.StepBudget) {
 		errs = append(errs, fmt.Errorf("stop.steps: is not available in a run that began under rules %d", c.Rules))
+	}
+	if c.WeighsSteps && !semantics.Has(c.Rules, semantics.PooledMomentum) {
+		errs = append(errs, fmt.Errorf("outer.kind: pooled and aggregate.weights: steps are not available in a run that began under rules %d", c.Rules))
 	}
 	return errors.Join(append(errs, kind.Check(c.Aggregate), kind.Check(c.Staleness), kind.Check(c.Selection))...)
 }

@@ -112,6 +112,14 @@ type Commit struct {
 // Weight returns an update's final aggregation weight, excluding the server learning rate.
 func (c *Commit) Weight(e Update) float64 { return float64(float64(c.Scale*c.Rate) * e.Weight) }
 
+// listStepsAndWeights returns each update's optimiser steps, and its normalised weight.
+func (c *Commit) listStepsAndWeights() (steps, weights []float64) {
+	for _, u := range c.Updates {
+		steps, weights = append(steps, float64(u.Steps)), append(weights, c.Scale*u.Weight)
+	}
+	return steps, weights
+}
+
 // Update describes an admitted update in a window, without its vector.
 type Update struct {
 	Client    uint32
@@ -120,6 +128,7 @@ type Update struct {
 	Weight    float64 // aggregation weight, before multiplication by Commit.Scale
 	Loss      float64
 	Norm      float64 // L2 norm of the decoded update
+	Steps     uint64  // optimiser steps, with Config.WeighsSteps
 }
 
 // Assignment tells a client to start its round number Seq from model version Base.

@@ -118,6 +118,9 @@ func (m *Machine[T]) commit(d *Decision) {
 		if noise := m.Model.noise; noise != nil {
 			noise.Release(m.Model.sum.materialise(), d.Commit.Version, m.Ledger.bufferSize())
 		}
+		if pooled, isPooled := m.Model.optimiser.(outer.Pooled); isPooled {
+			m.Model.optimiser = pooled.ForRound(d.Commit.listStepsAndWeights())
+		}
 		m.Model.Commit(d.Commit.Scale, rate, d.Commit.MemorySamples)
 		m.reportStepToLedger(d)
 	}

@@ -62,6 +62,9 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	w.putUints(uint64(len(l.windowUpdates)))
 	for _, e := range l.windowUpdates {
 		w.putUints(uint64(e.Client), e.Seq, e.Staleness, math.Float64bits(e.Weight), math.Float64bits(e.Loss), math.Float64bits(e.Norm))
+		if l.config.WeighsSteps {
+			w.putUints(e.Steps)
+		}
 	}
 	w.putUints(math.Float64bits(l.weightNormaliser), uint64(len(l.recentTargetMetrics)))
 	w.putFloats(l.recentTargetMetrics)
@@ -154,6 +157,9 @@ func (l *Ledger) Restore(snapshot []byte) error {
 		l.windowUpdates[i] = Update{
 			Client: uint32(r.Uint64()), Seq: r.Uint64(), Staleness: r.Uint64(), Weight: r.Float(),
 			Loss: r.Float(), Norm: r.Float(),
+		}
+		if l.config.WeighsSteps {
+			l.windowUpdates[i].Steps = r.Uint64()
 		}
 		if int(l.windowUpdates[i].Client) >= len(l.clients) {
 			return fmt.Errorf("%w: a buffered update belongs to unknown client %d", ErrSnapshot, l.windowUpdates[i].Client)

@@ -35,7 +35,7 @@ func (h *history) next(l *Ledger) Command {
 	case pick <= 5 || len(h.pending) == 0:
 		c.Kind = Tick
 	default:
-		c.Kind = Admit
+		c.Kind, c.Steps = Admit, 4
 		at := h.random.IntN(len(h.pending))
 		a := h.pending[at]
 		if pick != 6 { // else it is sent again later

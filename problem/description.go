@@ -56,6 +56,8 @@ type Description struct {
 	OpenMetrics bool `json:",omitzero"`
 	// FrozenDigest identifies the model's frozen parameters, or is empty. A difference is only warned of.
 	FrozenDigest string `json:",omitzero"`
+	// CanOverlap is true if the run has Local.HasAutoOverlap, and the problem follows Round.Overlap.
+	CanOverlap bool `json:",omitzero"`
 	// WantsFinalModel is true if the problem's programs get the run's result: see Finish.
 	WantsFinalModel bool `json:"-"`
 
@@ -333,6 +335,9 @@ func (d *Description) Difference(run *Description) string {
 	}
 	if !reflect.DeepEqual(d.Preprocessing, run.Preprocessing) {
 		return "the local data differs from the run's in feature statistics, columns or class labels"
+	}
+	if d.CanOverlap != run.CanOverlap {
+		return "only some of the trainers follow local.overlap: auto: use the same script and the same package weir on all machines"
 	}
 	if d.SizedLater != run.SizedLater || !private && !slices.Equal(d.Samples, run.Samples) ||
 		!(d.OpenMetrics && run.OpenMetrics) && !slices.Equal(d.Measures, run.Measures) {

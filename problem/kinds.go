@@ -158,6 +158,8 @@ type Local struct {
 
 	// Overlap is how many of the next round's Steps a client takes before that round's model arrives.
 	Overlap int `json:"overlap,omitzero"`
+	// HasAutoOverlap says that Round.Overlap takes the place of Overlap, if the problem has Description.CanOverlap.
+	HasAutoOverlap bool `json:"auto_overlap,omitzero"`
 }
 
 // Close releases an open problem's resources, if the problem is an io.Closer.

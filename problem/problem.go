@@ -71,6 +71,8 @@ type Round struct {
 	State   []byte  // client state returned by the previous round; nil in the first round
 
 	Budget BudgetPosition
+	// Overlap is how many steps of its next round the client takes after this one, with Local.HasAutoOverlap.
+	Overlap int
 }
 
 // Report holds the result of a round of local training.

@@ -90,7 +90,8 @@ func (c *ClientLists) RestoreSync(h *Hello, s *Sync) (ok bool) {
 // isSameState compares two plain notes of a client. It ignores Base, which changes with every version.
 func isSameState(a, b Note) bool {
 	return a.Seq == b.Seq && a.Awaited == b.Awaited && a.Density == b.Density && a.AckSeq == b.AckSeq && a.Received == b.Received &&
-		a.Epoch == b.Epoch && a.Budget == b.Budget && a.Steps == b.Steps && slices.Equal(a.Outcomes, b.Outcomes)
+		a.Epoch == b.Epoch && a.Budget == b.Budget && a.Steps == b.Steps && a.EarlySteps == b.EarlySteps && a.Overlap == b.Overlap &&
+		slices.Equal(a.Outcomes, b.Outcomes)
 }
 
 func listChanges[E any](before, after []E, isSame func(a, b E) bool) (changes []E) {

@@ -15,7 +15,7 @@ func TestEveryFieldOfAReportIsClassified(t *testing.T) {
 		"Returned": leaves, "Void": leaves,
 		"Loss": stays, "RMS": stays, "Steps": stays, "Samples": stays, "State": stays, "Size": stays, "ESS": stays, "Metrics": stays,
 		"IsLast": stays, "TrainingTime": stays, "Norm": stays, "Cosine": stays, "Contraction": stays, "ErrorNorm": stays, "Eta": stays,
-		"ProcessWait": stays, "EvaluationWait": stays, "Waits": stays,
+		"ProcessWait": stays, "EvaluationWait": stays, "Waits": stays, "Overlapped": stays,
 		"Unmeasured": replaced, "Failure": replaced,
 	}
 	full := Report{Report: problem.Report{State: []byte{1}, Metrics: problem.Metrics{{Name: "a"}}}, Cosine: new(0.5), Failure: "row 7"}

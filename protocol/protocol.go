@@ -266,8 +266,12 @@ type Note struct {
 	Density float64 `json:",omitzero"`
 	// Budget places round Seq in stop.steps.
 	Budget problem.BudgetPosition `json:",omitzero"`
-	// Steps is the number of steps that the client's measured speed allows in a round; 0 if that is unknown.
+	// Steps is the number of steps that were planned for round Seq, or else that the client's measured
+	// speed allows in a round; 0 if that is unknown.
 	Steps int `json:",omitzero"`
+	// EarlySteps and Overlap are those of replica.RoundPlan.
+	EarlySteps int `json:",omitzero"`
+	Overlap    int `json:",omitzero"`
 	// Outcomes holds the outcomes of the client's last two decoded updates and of its last refused
 	// update. The client already knows all older outcomes.
 	Outcomes []Outcome `json:",omitempty"`
@@ -339,6 +343,9 @@ type Report struct {
 	ProcessWait    int64 `json:",omitzero"`
 	EvaluationWait int64 `json:",omitzero"`
 	Waits          Waits `json:"-"` // what the leader puts into the log
+	// Overlapped is the part of Computed that was over when the base model arrived. Only a run that
+	// plans its rounds has it.
+	Overlapped int64 `json:",omitzero"`
 }
 
 // Waits holds the nanoseconds of record.UpdateRow's ProcessSeconds, EvaluationSeconds and FunctionSeconds.
@@ -354,7 +361,7 @@ const (
 // Fault validates a report. It returns BadFrame for impossible values, NotFinite for a loss or norm
 // that is too large to be summed, and None for a valid report.
 func (r *Report) Fault() ledger.Reason {
-	for _, t := range []int64{r.Waited, r.Queued, r.Computed, r.Blocked, r.ProcessWait, r.EvaluationWait} {
+	for _, t := range []int64{r.Waited, r.Queued, r.Computed, r.Blocked, r.ProcessWait, r.EvaluationWait, r.Overlapped} {
 		if t < 0 || t > maxRoundDuration {
 			return ledger.BadFrame
 		}

@@ -196,8 +196,17 @@ func (l *Loaded) Setting(key string) string {
 	return ""
 }
 
-// TrainsDuringTransfers reports whether the run had local.pipeline or local.overlap.
+// TrainsDuringTransfers reports whether the run had local.pipeline, or has used local.overlap.
 func (l *Loaded) TrainsDuringTransfers() bool {
 	isOn := func(key string) bool { return l.Setting(key) != "" && l.Setting(key) != "0" }
+	if l.Setting("local.overlap") == "auto" {
+		return l.Summary.OverlappedSteps > 0
+	}
 	return isOn("local.pipeline") || isOn("local.overlap")
+}
+
+// HasStepsBySpeed reports whether slow clients took fewer steps in a round.
+func (l *Loaded) HasStepsBySpeed() bool {
+	steps := l.Setting("local.steps_by_speed")
+	return steps != "" && steps != "0" || l.Setting("local.shorten_slow_rounds") == "true"
 }

@@ -131,8 +131,9 @@ type Summary struct {
 	Refusals        string                 `json:"refusals,omitempty"`       // the sites that refused the run, and why; added by weir fetch
 	TimeToTarget    *TimeToTarget          `json:"time_to_target,omitempty"`
 	Updates         UpdateCounts           `json:"updates"`
-	Samples         uint64                 `json:"samples"`        // training samples processed for committed updates; repeats count
-	Steps           uint64                 `json:"steps,omitzero"` // optimiser steps of the committed updates; only with stop.steps
+	Samples         uint64                 `json:"samples"`                   // training samples processed for committed updates; repeats count
+	Steps           uint64                 `json:"steps,omitzero"`            // optimiser steps of the committed updates; only with stop.steps
+	OverlappedSteps uint64                 `json:"overlapped_steps,omitzero"` // steps that were taken during transfers, in a run that plans its rounds
 	Bytes           ByteCounts             `json:"bytes"`
 	Staleness       StalenessSummary       `json:"staleness"`
 	Bias            Bias                   `json:"bias"`

@@ -8,8 +8,8 @@ import (
 )
 
 // summariseSpeedClasses summarises what each speed class of clients contributed to the model.
-func summariseSpeedClasses(f *fleet.Fleet, cycles []int64, committed []uint64, achieved, target []float64) []record.Class {
-	names, members := f.Classes(cycles)
+func (r *Run[T]) summariseSpeedClasses(cycles []int64, committed []uint64, achieved, target []float64) []record.Class {
+	names, members := r.groupBySpeed(cycles)
 	var total uint64
 	for _, c := range committed {
 		total += c
@@ -33,4 +33,20 @@ func summariseSpeedClasses(f *fleet.Fleet, cycles []int64, committed []uint64, a
 		all[i] = class
 	}
 	return all
+}
+
+// groupBySpeed groups clients by their cycle times, or by their times for a step if slow clients take
+// fewer steps. Their rounds then take about equally long.
+func (r *Run[T]) groupBySpeed(cycles []int64) (names []string, members [][]int) {
+	if r.Journal.StepRule.Steps == 0 {
+		return r.Fleet.Classes(cycles)
+	}
+	times := make([]int64, len(cycles))
+	for i := range times {
+		client := uint32(i)
+		if times[i] = r.Fleet.StepTime(client); r.Journal.Speeds.isKnown(client) && r.Ledger.Standing(client).Declared == 0 {
+			times[i] = int64(r.Journal.Speeds.StepTimes[i])
+		}
+	}
+	return fleet.Classes(times, times)
 }

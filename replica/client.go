@@ -48,7 +48,7 @@ func (k *Client) addReportedTimes(c *ledger.Command, r *protocol.Report) (comput
 // report only durations, so clock skew does not matter. With pipelining, the times are computed
 // backwards from the arrival. docs/record.md#times describes the accuracy.
 func (k *Client) estimateRoundTimes(now int64, r *protocol.Report, pipeline bool) Times {
-	started := k.Assigned + r.Logged + r.Waited
+	started := max(0, k.Assigned+r.Logged+r.Waited-r.Overlapped)
 	finished := min(started+r.Computed, now)
 	if pipeline {
 		finished = now
@@ -63,6 +63,9 @@ func (s *State[T]) Note(client uint32) protocol.Note {
 	n := protocol.Note{
 		Client: client, Seq: state.Seq, Base: s.Ledger.Version(), Awaited: state.Awaited, Density: state.Density,
 		Epoch: s.Model.Cursor(client).Epoch, Budget: state.Budget, Steps: s.Journal.Speeds.CountSteps(client),
+	}
+	if plan, isPlanned := s.Journal.Plans.Find(client, state.Seq); isPlanned {
+		n.Steps, n.Budget, n.EarlySteps, n.Overlap = plan.Steps, plan.Budget, plan.EarlySteps, plan.Overlap
 	}
 	if int(client) < len(s.Clients) {
 		k := &s.Clients[client]

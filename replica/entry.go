@@ -171,10 +171,10 @@ func (a *Admission) Append(dst []byte) []byte { return append(a.appendHeader(dst
 func (a *Admission) appendHeader(dst []byte) []byte {
 	dst = a.Command.Append(append(dst, byte(AdmissionEntry)))
 	r := &a.Report
-	if len(r.Metrics) == 0 {
-		dst = binary.LittleEndian.AppendUint32(dst, a.Before|flagWaits(r.Waits))
+	if before := a.Before | flagWaits(r.Waits) | flagOverlapped(r.Overlapped); len(r.Metrics) == 0 {
+		dst = binary.LittleEndian.AppendUint32(dst, before)
 	} else {
-		dst = binary.LittleEndian.AppendUint32(dst, a.Before|flagWaits(r.Waits)|hasMetricsFlag)
+		dst = binary.LittleEndian.AppendUint32(dst, before|hasMetricsFlag)
 		dst = appendMetrics(append(dst, byte(len(r.Metrics))), r.Metrics)
 	}
 	for _, v := range [...]uint64{
@@ -183,7 +183,7 @@ func (a *Admission) appendHeader(dst []byte) []byte {
 	} {
 		dst = binary.LittleEndian.AppendUint64(dst, v)
 	}
-	return appendWaits(dst, r.Waits)
+	return appendOverlapped(appendWaits(dst, r.Waits), r.Overlapped)
 }
 
 // DecodeAdmission decodes the body of an AdmissionEntry. The returned frame aliases b.
@@ -207,6 +207,7 @@ func DecodeAdmission(b []byte) (a Admission, err error) {
 		Returned: int(r.Uint64()), Logged: int64(r.Uint64()),
 	}
 	a.readWaits(&r)
+	a.readOverlapped(&r)
 	if r.Failed || metrics.CheckReported() != nil {
 		return a, ErrEntry
 	}

@@ -82,8 +82,10 @@ type Journal struct {
 	Work             []LocalWork // by client; trailing zeros omitted
 	Dropouts         uint64      // number of simulated rounds that were lost to a dropout
 
-	StepRule fleet.StepRule
-	Speeds   Speeds
+	StepRule  fleet.StepRule
+	Speeds    Speeds
+	Plans     RoundPlans
+	Transfers Transfers
 
 	Watch        Watch
 	learningRate *float64 // see Spending; it is only shown, and so not stored
@@ -138,12 +140,12 @@ type Open struct {
 // NewJournal returns the journal of a run. With nil rows it keeps only what the summary needs.
 func NewJournal(rows Rows, c config.Config) *Journal {
 	j := &Journal{Metrics: map[string]*record.Series{}, Private: c.Privacy.Enabled(), Balance: newBalance(c), rows: rows}
-	j.HasOverlap, j.RecordsDiscounts = c.Local.TrainsDuringTransfers(), semantics.Has(c.Rules(), semantics.RecordedDiscounts)
+	j.HasOverlap, j.RecordsDiscounts = c.HidesTransferTimes(), semantics.Has(c.Rules(), semantics.RecordedDiscounts)
 	if j.StepRule = c.Local.StepRule(); j.StepRule.ShortensSlowRounds && c.Clients.Machines != nil {
 		j.Speeds.Rule = j.StepRule
 	}
 	_, j.HidesSizes = c.Privacy.Client()
-	j.Steps.Warned = c.Combines() // an aggregation program chooses its own step, and has no outer.lr to lower
+	j.Steps.Warned = c.Combines() || c.IsPooled() // both choose their own step, and have no outer.lr to lower
 	if j.Compressed = !c.Compress.Lossless() && !j.Private; j.Compressed {
 		j.Errors = make([]float64, c.Clients.Count)
 	}
@@ -200,7 +202,12 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 	}
 	waits := limitWaits(report.Waits, at)
 	if d.Verdict.Decoded() {
-		j.Speeds.recordRound(c.Client, report.Steps, at.Finished-at.Started-waits.Process-waits.Evaluation)
+		training := at.Finished - at.Started - waits.Process - waits.Evaluation
+		j.Speeds.recordRound(c.Client, report.Steps, training)
+		if plan, isPlanned := j.Plans.Find(c.Client, c.Seq); isPlanned {
+			j.Transfers.recordRound(c.Client, report.Steps, training, at.Started+report.Overlapped-at.Assigned+at.Arrived-at.Finished)
+			j.Transfers.OverlappedSteps += uint64(plan.EarlySteps)
+		}
 	}
 	if d.Reason == ledger.TooLarge {
 		j.TooLarge = incrementCount(j.TooLarge, c.Client)
@@ -214,6 +221,9 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 	worker := j.Machines.addRound(c, at, report, bytes, !j.HasOverlap)
 	if j.rows == nil {
 		return nil
+	}
+	if report.Overlapped > 0 { // the round may have begun before its assignment
+		at.Assigned = min(at.Assigned, at.Started)
 	}
 	row := record.UpdateRow{
 		Client: int(c.Client), Worker: worker, Discount: discount, Seq: c.Seq, Base: c.Base,

@@ -103,7 +103,7 @@ func (m *Machines) addRound(c *ledger.Command, at Times, report *protocol.Report
 	waits := limitWaits(report.Waits, at)
 	w.WaitSeconds += toSeconds(waits.Process + waits.Evaluation)
 	if hasTimedTransfers {
-		w.TransferSeconds += toSeconds(max(0, at.Started-at.Assigned-report.Logged) + at.Arrived - at.Finished)
+		w.TransferSeconds += toSeconds(max(0, at.Started+report.Overlapped-at.Assigned-report.Logged) + at.Arrived - at.Finished)
 	}
 	w.BytesUp += uint64(bytesUp)
 	w.BytesDown += uint64(report.Downloaded)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"weir/compress"
+	"weir/internal/semantics"
 	"weir/problem"
 	"weir/protocol"
 	"weir/vec"
@@ -141,6 +142,7 @@ func (s *State[T]) initRun(p *problem.Description, x []T) error {
 	}
 	if len(s.config.Clients.Durations) == 0 { // a cluster's speeds are real
 		run.Journal.Speeds.Rule = run.Journal.StepRule
+		run.Journal.Speeds.AreReal = semantics.Has(s.ledgerConfig.Rules, semantics.MeasuredRoundCosts)
 	}
 	s.Run = run
 	return nil

@@ -110,8 +110,13 @@ func (r *Run[T]) Version(c *ledger.Commit, wall float64) (record.VersionRow, err
 	} else {
 		r.warnNow(j.WindowCheck.addCommit(c, r.Model.Motion().Rate, r.Ledger, &r.config))
 		r.checkRareReporter(r.Done(c.Time))
+		r.checkTransferCost(c.Updates)
 	}
-	return j.recordVersion(c, r.Model.Motion(), wall, r.Evaluates(c))
+	row, err := j.recordVersion(c, r.Model.Motion(), wall, r.Evaluates(c))
+	if row.Version == zeroWeightsVersion && r.Ledger.Stopped() == "" {
+		r.warnNow(r.describeZeroWeights())
+	}
+	return row, err
 }
 
 // Evaluated records a version's evaluation, and returns the command to apply next: a stop after

@@ -14,6 +14,9 @@ type Speeds struct {
 	Rule      fleet.StepRule // zero if the config fixes the steps of every client
 	StepTimes []float64      // by client: nanoseconds per step in its newest decoded round; 0 is unknown
 	Reference float64        // Rule.FindReference at the newest version; 0 before the first
+
+	AreReal bool        // the rounds may have a fixed cost: a cluster with semantics.MeasuredRoundCosts
+	Costs   []RoundCost // by client, if AreReal
 }
 
 func (s *Speeds) recordRound(client uint32, steps int, nanoseconds int64) {
@@ -22,6 +25,10 @@ func (s *Speeds) recordRound(client uint32, steps int, nanoseconds int64) {
 	}
 	s.StepTimes = append(s.StepTimes, make([]float64, max(0, int(client)+1-len(s.StepTimes)))...)
 	s.StepTimes[client] = float64(max(1, nanoseconds)) / float64(steps)
+	if s.AreReal {
+		s.Costs = append(s.Costs, make([]RoundCost, len(s.StepTimes)-len(s.Costs))...)
+		s.Costs[client].recordRound(steps, float64(max(1, nanoseconds)))
+	}
 }
 
 // updateReference compares the present clients. One that has not reported yet counts as the slowest,
@@ -55,5 +62,9 @@ func (s *Speeds) CountSteps(client uint32) int {
 	if !s.isKnown(client) || s.Reference == 0 {
 		return 0
 	}
-	return s.Rule.CountSteps(s.Reference, s.StepTimes[client])
+	steps := s.Rule.CountSteps(s.Reference, s.StepTimes[client])
+	if s.AreReal {
+		steps = max(steps, min(s.Rule.Steps, s.Costs[client].countSteps(s.Reference*float64(s.Rule.Steps))))
+	}
+	return steps
 }

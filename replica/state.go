@@ -337,14 +337,23 @@ func (s *State[T]) recordDecision(e *Effect, c ledger.Command, d *ledger.Decisio
 	for _, a := range d.Assign {
 		s.Clients[a.Client].Assigned, s.Clients[a.Client].Base = c.Time, a.Base
 	}
-	if d.Commit == nil {
-		return nil
+	if d.Commit != nil {
+		if err := s.recordCommit(e, d.Commit, c.Time); err != nil {
+			return err
+		}
 	}
-	for _, u := range d.Commit.Updates {
-		s.Clients[u.Client].recordOutcome(protocol.Outcome{Seq: u.Seq, Verdict: ledger.Admitted, Version: d.Commit.Version})
+	s.PlanRounds(d.Assign) // after the version, which changes the reference speed
+	s.failIfWeightsAreZero(d)
+	return nil
+}
+
+// recordCommit records a new version, and the outcomes of its updates.
+func (s *State[T]) recordCommit(e *Effect, commit *ledger.Commit, now int64) error {
+	for _, u := range commit.Updates {
+		s.Clients[u.Client].recordOutcome(protocol.Outcome{Seq: u.Seq, Verdict: ledger.Admitted, Version: commit.Version})
 	}
 	warnings := len(s.Journal.Warnings)
-	row, err := s.Version(d.Commit, toSeconds(c.Time))
+	row, err := s.Version(commit, toSeconds(now))
 	s.versionRow = row
 	e.Version = &s.versionRow
 	if len(s.Journal.Warnings) > warnings {
@@ -377,7 +386,7 @@ func (s *State[T]) recordArrival(c *ledger.Command, d *ledger.Decision, report *
 	if s.config.Aggregate.Secure && size > 0 { // the log has only the sum of the members' uploads
 		size = s.countGroupMembers(c.Client) * s.Model.Codec().MaskedSize()
 	}
-	return s.Journal.Arrived(c, d, report, k.estimateRoundTimes(c.Time, report, s.config.Local.TrainsDuringTransfers()), size)
+	return s.Journal.Arrived(c, d, report, k.estimateRoundTimes(c.Time, report, s.config.HidesTransferTimes()), size)
 }
 
 // applyEvaluation records an evaluation, and checks it for divergence and against the stop

@@ -42,19 +42,20 @@ func (r *Run[T]) Summary(e End) record.Summary {
 			Up: j.BytesUp, Down: j.BytesDown, UpUncompressed: j.Sent * dense, DownUncompressed: j.Downloads * dense,
 		},
 		Staleness: r.Staleness(), Feedback: j.summariseFeedback(e.Epochs), Outer: j.Steps.Summary(), Bias: r.aggregationBias(),
-		Time: j.timeShares(float64(e.Now)*float64(clients), e.Kind != "cluster" || !r.config.Local.TrainsDuringTransfers()),
+		Time: j.timeShares(float64(e.Now)*float64(clients), e.Kind != "cluster" || !r.mayHaveOverlapped()),
 	}
 	for _, c := range slices.SortedStableFunc(slices.Values(j.Clocks), compareClocksByMachine) {
 		s.Clocks = append(s.Clocks, record.NewClock(c))
 	}
 	j.Machines.addToSummary(&s)
+	s.OverlappedSteps = j.Transfers.OverlappedSteps
 	s.LostRounds, s.DepartedClients = slices.Clone(j.Lost), r.listDepartedClients()
 	s.Clipping, s.DownloadLag = r.summariseClipping(), measureLag(j.LagMeter, r.Model)
 	r.summariseClassification(&s)
 	noise, _ := r.Model.NoisePlan() // none without client-level privacy
 	s.Privacy = r.config.PrivacyStatement(e.Kind == "cluster", noise)
 	if r.Problem != nil {
-		s.Data, s.Measures = r.Problem.Source(), r.declaredMetrics()
+		s.Data, s.Measures = r.config.DescribeData(r.Problem), r.declaredMetrics()
 		s.Warnings, s.Choices = append(s.Warnings, r.Problem.Warnings...), slices.Clone(r.Problem.Choices)
 		s.Partition, s.ClientNames, s.CodeDigest = r.Problem.Partition, r.Problem.ClientNames, r.Problem.CodeDigest
 		s.XStarDistance = distanceToOptimum(x, r.Problem.Optimum)
@@ -84,6 +85,11 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		}
 	}
 	return s
+}
+
+// mayHaveOverlapped reports whether clients may have trained during their transfers.
+func (r *Run[T]) mayHaveOverlapped() bool {
+	return r.config.HidesTransferTimes() || r.Journal.Transfers.OverlappedSteps > 0
 }
 
 // listDepartedClients returns the clients that have never joined, or were retired or excluded.
@@ -257,7 +263,7 @@ func (r *Run[T]) aggregationBias() record.Bias {
 		for i := range cycles {
 			cycles[i] = l.Standing(uint32(i)).Cycle
 		}
-		b.Classes = summariseSpeedClasses(r.Fleet, cycles, committed, achieved, target)
+		b.Classes = r.summariseSpeedClasses(cycles, committed, achieved, target)
 	}
 	switch {
 	case !knowsSizes: // the clients' shares of the data are unknown

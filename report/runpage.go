@@ -280,8 +280,8 @@ func (l loadedRun) keyStatistics() []labelledValue {
 	}
 	work := labelledValue{"Updates committed", chart.Count(s.Updates.Committed), "of " + chart.Count(s.Updates.Sent) + " sent"}
 	if stop, err := config.StopOf(l.Config); err == nil && s.Steps > 0 && s.VirtualSeconds > 0 {
-		work = labelledValue{"Steps", chart.Count(s.Steps), fmt.Sprintf("of %s; %s samples a second",
-			chart.Count(uint64(stop.Steps)), chart.Number(float64(s.Samples)/s.VirtualSeconds))}
+		work = labelledValue{"Steps", chart.Count(s.Steps), fmt.Sprintf("of %s; %s",
+			chart.Count(uint64(stop.Steps)), DescribeSampleRate(l.Loaded))}
 		if rate, isKnown := l.FindLearningRate(); isKnown {
 			work.Note += "; learning rate " + chart.Number(rate)
 		}

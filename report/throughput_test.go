@@ -18,7 +18,7 @@ func TestThroughputOfUnequalClients(t *testing.T) {
 			t.Errorf("%s is %g, want %g", name, pair[0], pair[1])
 		}
 	}
-	if text := got.Describe(); !strings.Contains(text, "faster than the run") {
+	if text := got.Interpret()[0]; !strings.Contains(text, "faster than the run") {
 		t.Errorf("the run is slower than client 0, but reads %q", text)
 	}
 	bySpeed := MeasureThroughput(simulateBriefly(t, append(sets, "local={steps_by_speed: 12}")...))

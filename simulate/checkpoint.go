@@ -80,7 +80,7 @@ type savedFlight[T vec.Float] struct {
 	Seq, Base                            uint64
 	Round                                problem.Round
 	Assigned, Started, Finished, Arrives int64
-	Drops                                int64
+	Drops, Overlapped                    int64
 	Downloaded                           int
 	Done, Here, Void                     bool
 	Start                                []T
@@ -266,7 +266,7 @@ func (c *checkpoint[T]) saveFlight(f *flight[T], isDone bool) savedFlight[T] {
 	s := savedFlight[T]{
 		Client: f.client, Seq: f.seq, Base: f.Base.Number, Round: f.Round, Assigned: f.assignTime, Started: f.startTime,
 		Finished: f.finishTime, Arrives: f.arrivalTime, Drops: f.dropoutTime, Downloaded: f.downloadedBytes,
-		Done: isDone, Here: f.hasArrived,
+		Done: isDone, Here: f.hasArrived, Overlapped: f.overlappedTime,
 		Void: f.updateRecalled, Density: f.Density, Fault: f.failureReason,
 	}
 	if isDone {

@@ -21,7 +21,8 @@ type flight[T vec.Float] struct {
 	assignTime, startTime, finishTime int64
 	dropoutTime                       int64 // time of the client's dropout, or aggregate.Never
 
-	downloadedBytes int // bytes downloaded to obtain the base version
+	downloadedBytes int   // bytes downloaded to obtain the base version
+	overlappedTime  int64 // see protocol.Report.Overlapped
 
 	// These fields are for pipelined clients.
 	rawUpdate, startParams     []T   // the unencoded update; the starting parameters, or nil to start from Base

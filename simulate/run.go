@@ -105,6 +105,9 @@ func runProblem[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 	case err == nil:
 		r.ensureResumable()
 		err = r.evaluateFinalModel()
+		if why := r.replica.FindZeroWeightsFailure(); err == nil && why != "" {
+			err = errors.New(why)
+		}
 	case errors.Is(err, context.Canceled):
 		r.tryCheckpoint()
 	case !errors.As(err, new(*DivergedError)):
@@ -320,10 +323,10 @@ func (r *run[T]) applyAndExecute(c ledger.Command) error {
 
 // admit submits an update to the state machine and records its arrival in the journal.
 func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
-	report := protocol.Report{Report: f.report, Downloaded: f.downloadedBytes}
+	report := protocol.Report{Report: f.report, Downloaded: f.downloadedBytes, Overlapped: f.overlappedTime}
 	f.measures.AddTo(&report)
 	id := compress.ID{Client: f.client, Seq: f.seq, Base: f.Base.Number}
-	c := client.NewAdmission(r.timeline.now, id, &report, r.config.Stop.Steps > 0)
+	c := client.NewAdmission(r.timeline.now, id, &report, r.config.CountsSteps())
 	if f.failureReason != "" && aggregate.WaitsForAll(r.config.Aggregate.Policy) {
 		return nil, fmt.Errorf("client %d, round %d: %w", f.client, f.seq, cmp.Or(f.err, errors.New(f.failureReason)))
 	}
@@ -339,7 +342,7 @@ func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 	}
 	r.replica.Reported(&c, d, &f.report)
 	at := replica.Times{Assigned: f.assignTime, Started: f.startTime, Finished: f.finishTime, Arrived: f.arrivalTime}
-	if r.config.Local.Overlap > 0 { // the round may have begun before its assignment
+	if r.config.Local.Overlap > 0 && !r.config.PlansRounds() { // the round may have begun before its assignment
 		at.Assigned = min(at.Assigned, at.Started)
 	}
 	return d, r.replica.Journal.Arrived(&c, d, &report, at, f.update.Size())
@@ -376,6 +379,7 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 			r.rounds.cancelRound(a.Client)
 		}
 	}
+	r.replica.PlanRounds(d.Assign)
 	for _, a := range d.Assign {
 		if r.isBeyondLastRound(a) {
 			r.timeline.events.push(event{r.timeline.now, eventExhausted, a.Client})

@@ -175,7 +175,12 @@ func (r *plainRounds[T]) finishTransfer() {
 func (r *plainRounds[T]) startTraining(f *flight[T], baseArrivalTime int64) {
 	f.startTime = baseArrivalTime
 	if end, trained := r.counters.TrainingEnds[f.client]; trained { // the round counts as if it had no pause for the model
-		f.startTime -= r.fleet.Overlapped(f.client, f.seq, f.startTime-end)
+		if plan, isPlanned := r.replica.Journal.Plans.Find(f.client, f.seq); isPlanned {
+			f.overlappedTime = r.fleet.OverlappedSteps(f.client, f.seq, plan.EarlySteps, f.startTime-end)
+			f.startTime -= f.overlappedTime
+		} else {
+			f.startTime -= r.fleet.Overlapped(f.client, f.seq, f.startTime-end)
+		}
 	}
 	f.finishTime = f.startTime + r.fleet.ComputeSteps(f.client, f.seq, f.Round.Steps)
 	if r.fleet.FollowsReports() {
@@ -226,7 +231,7 @@ func (r *plainRounds[T]) scheduleTraining(f *flight[T]) {
 		r.timeline.events.push(event{f.dropoutTime, eventDropout, f.client})
 		return
 	}
-	if r.config.Local.Overlap > 0 {
+	if r.config.Local.Overlap != 0 {
 		r.counters.recordTrainingEnd(f.client, f.finishTime)
 	}
 	if r.replica.Problem.Dim > 0 && !r.fleet.FollowsReports() { // without a model, another core would gain nothing
@@ -272,7 +277,7 @@ func (r *plainRounds[T]) handleArrival(f *flight[T]) error {
 	}
 	f.arrivalTime = r.timeline.now
 	r.replica.Journal.Spent(f.finishTime-f.startTime, max(0, f.startTime-f.assignTime+r.timeline.now-f.finishTime))
-	if r.config.Local.Overlap > 0 {
+	if r.config.Local.Overlap != 0 {
 		r.replica.Journal.Communicated(r.fleet.Down(f.client, f.seq, f.downloadedBytes) + r.timeline.now - f.finishTime)
 	}
 	d, err := r.ledger.admit(f)

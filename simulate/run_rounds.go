@@ -73,6 +73,9 @@ type roundParts[T vec.Float] struct {
 func (r *roundParts[T]) newPlan(id uint32, seq uint64, base *ledger.Version[T], budget problem.BudgetPosition) client.Plan[T] {
 	round := r.roundRules.NewRound(id, seq, base.Number, r.clients.stateOf(id))
 	round.Epochs, round.Steps, round.Budget = r.fleet.Epochs(id), cmp.Or(r.replica.Journal.Speeds.CountSteps(id), r.fleet.Steps(id)), budget
+	if plan, isPlanned := r.replica.Journal.Plans.Find(id, seq); isPlanned {
+		round.Steps, round.Budget, round.Overlap = plan.Steps, plan.Budget, plan.Overlap
+	}
 	return client.Plan[T]{Round: round, Base: r.replica.Model.Hold(base)}
 }
 
@@ -115,7 +118,7 @@ func (r *roundParts[T]) restoreFlight(s savedFlight[T], from baseVersions[T]) (*
 		Plan:   client.Plan[T]{Round: s.Round, Base: r.replica.Model.Hold(base), Direction: from.directions[s.Base], Density: s.Density},
 		client: s.Client, seq: s.Seq, assignTime: s.Assigned, startTime: s.Started,
 		finishTime: s.Finished, arrivalTime: s.Arrives, dropoutTime: s.Drops, downloadedBytes: s.Downloaded,
-		hasArrived: s.Here, updateRecalled: s.Void, startParams: s.Start,
+		overlappedTime: s.Overlapped, hasArrived: s.Here, updateRecalled: s.Void, startParams: s.Start,
 		report: s.Report, measures: client.Measures{Stats: s.Stats, Cosine: s.Cosine}, failureReason: s.Fault,
 	}
 	if !s.Done {

@@ -32,6 +32,8 @@ type modelDescription struct {
 	Validates *bool `json:"validates"`
 	// Overlaps is set if the program implements local.overlap.
 	Overlaps bool `json:"overlaps"`
+	// FollowsOverlap is set if the program implements local.overlap: auto.
+	FollowsOverlap bool `json:"follows_overlap"`
 	// StartsOver is set if a new process begins at the program's first step.
 	StartsOver bool `json:"starts_over"`
 	// Unweighted is set if the clients' data sizes are unknown. Every client then counts as 1.

@@ -123,6 +123,8 @@ type request struct {
 	Spent *uint64 `json:"spent,omitempty"` // see problem.BudgetPosition; nil without a budget
 	Pace  float64 `json:"pace,omitzero"`
 
+	Overlap int `json:"overlap,omitzero"` // see problem.Round
+
 	isForClient bool // only the process of Client may answer an evaluate or a finish
 }
 

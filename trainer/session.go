@@ -246,7 +246,7 @@ func (s *session) handshake(in *bufio.Reader) error {
 	if err != nil {
 		return newProtocolError("sent an invalid model description: %w", err)
 	}
-	p.Warnings = s.pool.run.listUnusedFunctions(d.Functions)
+	p.Warnings, p.CanOverlap = s.pool.run.listUnusedFunctions(d.Functions), s.pool.run.MayOverlap && d.FollowsOverlap
 	if err := s.pool.registerDescription(d.Float, p); err != nil {
 		return err
 	}

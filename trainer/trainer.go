@@ -47,6 +47,8 @@ type RunInfo struct {
 
 	// MustOverlap is set if the program has to implement local.overlap.
 	MustOverlap bool `json:"-"`
+	// MayOverlap is set with local.overlap: auto, which the program need not implement.
+	MayOverlap bool `json:"-"`
 
 	// LR returns the learning rate of a round; nil if it never changes.
 	LR func(problem.Round) float64 `json:"-"`
@@ -75,6 +77,9 @@ type RunInfo struct {
 func (r *RunInfo) nameStepKey() string {
 	if slices.Contains(r.ChangedLocalKeys, "local.shorten_slow_rounds") {
 		return "local.shorten_slow_rounds"
+	}
+	if slices.Contains(r.ChangedLocalKeys, "local.steps") { // a pooled run shortens its last rounds
+		return "local.steps"
 	}
 	return "local.steps_by_speed"
 }
@@ -201,6 +206,8 @@ func (p *Pool[T]) Operator() problem.Operator[T] { return p }
 func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (problem.Report, error) {
 	var report problem.Report
 	m := request{Op: "work", Client: r.Client, Round: r.Number, Version: r.Version, Seed: r.Seed, Epochs: r.Epochs, Steps: r.Steps}
+	m.Overlap = r.Overlap
+	overlaps := p.run.MustOverlap || p.CanOverlap
 	m.Retain = p.kept.retainedStates(r.Client)
 	if p.run.StepBudget > 0 {
 		m.Spent, m.Pace = &r.Budget.Spent, max(1, r.Budget.Pace)
@@ -226,7 +233,7 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 		if !(a.ESS >= 0) || a.ESS > 0 && a.Samples == 0 {
 			return newProtocolError("reports an effective sample size of %g for %d samples", a.ESS, a.Samples)
 		}
-		if r.Steps > 0 && a.Steps > r.Steps && !p.run.MustOverlap {
+		if r.Steps > 0 && a.Steps > r.Steps && !overlaps {
 			p.warnOnce("steps", "%s: client %d was assigned %d steps, but reports %d, so a simulated round is too short: "+
 				"take round.steps steps, or remove the key", p.run.nameStepKey(), r.Client, r.Steps, a.Steps)
 		}
@@ -241,7 +248,7 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 			}
 			p.firstReportedDatasetSizes.LoadOrStore(r.Client, a.Own)
 		}
-		if p.run.MustOverlap {
+		if overlaps {
 			if !(a.Seconds >= 0 && a.Seconds <= maxRoundSeconds) {
 				return newProtocolError("reports %g seconds of training: must be between 0 and %d", a.Seconds, maxRoundSeconds)
 			}

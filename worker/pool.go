@@ -38,6 +38,7 @@ type roundJob[T vec.Float] struct {
 	voidReason       error     // why the round is void (client.IsVoid), or nil
 	startedAt        time.Time // when a core started the round
 	trainingTime     time.Duration
+	overlappedTime   time.Duration     // see protocol.Report.Overlapped
 	wait             trainer.WaitMeter // the part of trainingTime before a trainer process was free
 	update           *client.Update    // nil until the client's state is on disk
 	isUpdateUnsaved  bool              // that state lacks the update; see isRepeatable

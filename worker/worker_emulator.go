@@ -31,6 +31,8 @@ func (c *Config) emulatesSpeed() bool { return c.Emulate && !c.KeepsRealSpeed }
 func (e *emulator[T]) computeWorkload(c *hostedClient[T], assignedSteps int) (epochs float64, steps int) {
 	budget, rule := float64(e.cfg.Run.Local.Budget), e.cfg.Run.Local.StepRule()
 	switch {
+	case assignedSteps > 0 && e.cfg.Run.PlansRounds():
+		return 0, min(assignedSteps, e.cfg.Run.Local.CountFullSteps())
 	case assignedSteps > 0 && (rule.ShortensSlowRounds || !e.cfg.emulatesSpeed()):
 		return 0, min(assignedSteps, rule.Steps)
 	case e.cfg.emulatesSpeed() || e.requiresExactBaseVersion:
@@ -84,6 +86,9 @@ func (e *emulator[T]) countOverlap(c *hostedClient[T], t *roundJob[T]) {
 		overlapped = e.emulatedOverlap(c, c.round, t.seq)
 	}
 	c.blockedTime = max(0, c.blockedTime-overlapped)
+	if e.cfg.Run.PlansRounds() {
+		t.overlappedTime = overlapped
+	}
 }
 
 // emulatedOverlap returns for how long an emulated machine has trained when its round's base arrives.
@@ -91,5 +96,9 @@ func (e *emulator[T]) emulatedOverlap(c *hostedClient[T], r *activeRound[T], seq
 	if c.emulatedTrainingEnd.IsZero() {
 		return 0
 	}
-	return time.Duration(e.fleet.Overlapped(c.id, seq, int64(r.baseReadyAt.Sub(c.emulatedTrainingEnd))))
+	gap := int64(r.baseReadyAt.Sub(c.emulatedTrainingEnd))
+	if e.cfg.Run.PlansRounds() {
+		return time.Duration(e.fleet.OverlappedSteps(c.id, seq, c.FindAssignment(seq).EarlySteps, gap))
+	}
+	return time.Duration(e.fleet.Overlapped(c.id, seq, gap))
 }

@@ -55,7 +55,7 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 		},
 	}
 	assignment := c.FindAssignment(c.Working)
-	t.plan.Round.Budget = assignment.Budget
+	t.plan.Round.Budget, t.plan.Round.Overlap = assignment.Budget, assignment.Overlap
 	t.plan.Round.Epochs, t.plan.Round.Steps = w.emulator.computeWorkload(c, assignment.Steps)
 	t.ctx, r.cancel = context.WithCancel(w.ctx)
 	if c.Working == c.Seq {
@@ -191,7 +191,7 @@ func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
 	r := c.round
 	report := protocol.Report{
 		Waited: int64(r.baseReadyAt.Sub(r.startedAt)), Computed: int64(t.trainingTime), Blocked: int64(c.blockedTime),
-		Downloaded: r.downloadedBytes, Returned: c.returnedUpdates,
+		Downloaded: r.downloadedBytes, Returned: c.returnedUpdates, Overlapped: int64(t.overlappedTime),
 	}
 	if w.emulatesSpeed() { // an emulated machine has a core for each client
 		report.Computed = max(report.Computed, w.emulator.fleet.ComputeReportedSteps(c.id, t.seq, t.plan.Round.Steps, t.report.Samples))

@@ -92,6 +92,9 @@ func newKey(d kind.Described) Key {
 			k.Range += ", and at most " + d.Most
 		}
 	}
+	if d.AllowsAuto {
+		k.Type += ", or auto"
+	}
 	for _, pair := range config.Rivals() {
 		if i := slices.Index(pair[:], d.Name); i >= 0 {
 			k.Excludes = append(k.Excludes, pair[1-i])

@@ -140,6 +140,8 @@ func valueSchema(t reflect.Type, k kind.Key) schema {
 		return schema{AnyOf: []schema{numberSchema("number", k.Range), textUnmarshalerSchema(new(kind.Duration)).AnyOf[0]}}
 	case t.Kind() == reflect.Float64:
 		return numberSchema("number", k.Range)
+	case k.AllowsAuto:
+		return schema{AnyOf: []schema{numberSchema("integer", k.Range), {Type: "string", Enum: []string{"auto"}}}}
 	}
 	return numberSchema("integer", k.Range)
 }

@@ -23,6 +23,7 @@ var Distributions = kind.NewTable(
 	kind.Kind[Distribution]{Name: "uniform", Doc: "round durations distributed uniformly around the median", Default: Uniform{second, 0.5}},
 	kind.Kind[Distribution]{Name: "lognormal", Doc: "log-normal round durations: most clients are near the median, a few are far slower", Default: Default},
 	kind.Kind[Distribution]{Name: "two-class", Doc: "fast clients, and stragglers that are slower by a fixed factor", Default: TwoClass{second, 0.1, 10}},
+	kind.Kind[Distribution]{Name: "equal", Doc: "like fixed with rounds of one second, but weir up leaves a trainer its real speed", Default: Equal{}},
 )
 
 // Default is a wide log-normal distribution with a median of one second.
@@ -47,6 +48,12 @@ func (d Fixed) Draw(rounds []float64, _ uint64) {
 		rounds[i] = float64(d.Median)
 	}
 }
+
+// Equal says that the clients are equally fast, but not how fast.
+type Equal struct{}
+
+// Draw implements Distribution.
+func (Equal) Draw(rounds []float64, seed uint64) { Fixed{second}.Draw(rounds, seed) }
 
 // Uniform samples round durations uniformly around the median.
 type Uniform struct {

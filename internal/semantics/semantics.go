@@ -203,6 +203,13 @@ const (
 
 // The behaviours that release 0.8.0 introduced.
 const (
-	// PooledMomentum provides outer.kind: pooled.
+	// PooledMomentum provides outer.kind: pooled and aggregate.weights: steps, whose admit commands and snapshots have each update's steps.
 	PooledMomentum Behaviour = Release080
+	// AutoOverlap provides local.overlap: auto, whose log has the time for which each round has overlapped.
+	AutoOverlap Behaviour = Release080
+	// MeasuredRoundCosts separates a real machine's fixed cost of a round from its time for a step, and places
+	// the round in the step budget by the steps that were assigned.
+	MeasuredRoundCosts Behaviour = Release080
+	// ZeroWeightsFail ends a run with an error if none of its updates has had any weight.
+	ZeroWeightsFail Behaviour = Release080
 )

@@ -105,6 +105,7 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 		run.Hosted = r.Hosted
 	}
 	run.Args, run.MustOverlap = json.PreserveFloats(c.Args), r.Local.Overlap > 0
+	run.MayOverlap = r.Local.HasAutoOverlap
 	run.PrivateSGD, run.ChangedLocalKeys, run.NeedsESS = r.PrivateSGD, r.ChangedLocalKeys, r.NeedsESS
 	run.IsUnlimited, run.StepBudget = r.IsUnlimited, r.StepBudget
 	if !semantics.Has(r.Rules.Number(), semantics.FloatArgs) {

@@ -269,7 +269,10 @@ class Joined:
         if apply_schedule is not False:
             self._unread.mark_used("round.lr")
         self._send_description(
-            size, is_sized_later=count_samples is not None, keeps=keep is not None
+            size,
+            is_sized_later=count_samples is not None,
+            keeps=keep is not None,
+            follows_overlap=options.has_auto_overlap,
         )
         self.local = rounds.schedule.local
         rounds.start()
@@ -353,7 +356,9 @@ class Joined:
         self._follows_budget = True
         rounds.progress.follow(check_lengths(lengths))
 
-    def _send_description(self, size: int | None, *, is_sized_later: bool, keeps: bool) -> None:
+    def _send_description(
+        self, size: int | None, *, is_sized_later: bool, keeps: bool, follows_overlap: bool
+    ) -> None:
         evaluator = self._evaluator
         own: dict[str, Any] = {"unweighted": True} if size is None else {"own": size}
         self._connection.send_description(
@@ -362,6 +367,7 @@ class Joined:
             samples=1,
             validates=bool(evaluator.evaluate) or not self._has_open_metrics,
             overlaps=True,
+            **({"follows_overlap": True} if follows_overlap else {}),
             finishes=True,
             starts_over=not keeps,
             **({"open_metrics": True} if self._has_open_metrics else {}),

@@ -79,6 +79,7 @@ type Analysis struct {
 	updates             []record.UpdateRow  // includes updates that are in no version
 	updatesByVersion    [][]*record.UpdateRow
 	pipelined           bool         // clients start a round before their last update has arrived (local.pipeline, local.overlap)
+	hasStepsBySpeed     bool         // slow clients take fewer steps
 	leaderlessIntervals [][2]float64 // start and end, in seconds, of each interval without a leader
 	nodes               []record.Node
 	nameWorker          func(number int) string
@@ -88,6 +89,7 @@ type Analysis struct {
 func Analyse(l *record.Loaded) *Analysis {
 	r := &Analysis{committedVersions: l.Commits, updates: l.Updates, leaderlessIntervals: findLeaderlessIntervals(l.Updates)}
 	r.pipelined, r.nodes, r.nameWorker = l.TrainsDuringTransfers(), l.Summary.Nodes, l.Summary.WorkerName
+	r.hasStepsBySpeed = l.HasStepsBySpeed()
 	if n := len(r.committedVersions); n > 0 && len(r.updates) == record.KeptUpdates {
 		r.committedVersions = r.committedVersions[:n-1]
 	}

@@ -49,7 +49,7 @@ const maxReportedClients = 100
 // clientStats accumulates the phase durations of a client's committed rounds, in seconds.
 type clientStats struct {
 	id                      int
-	numRounds               float64
+	numRounds, numSteps     float64
 	totalTimes              PhaseTimes
 	criticalPathTimes       PhaseTimes // the part of totalTimes that is on the critical path
 	criticalTimesPerVersion PhaseTimes // criticalPathTimes, with each round divided by the versions committed during it
@@ -71,7 +71,7 @@ func (r *Analysis) Shares() *Shares {
 	}
 	s.Phases = s.Phases.dividedBy(s.Seconds)
 	sortedClients := slices.SortedFunc(maps.Values(clients), func(a, b *clientStats) int { return a.id - b.id })
-	s.Classes = speedClassShares(sortedClients, s.Seconds)
+	s.Classes = speedClassShares(sortedClients, s.Seconds, r.hasStepsBySpeed)
 	s.Culprit = findBottleneck(s.Phases, sortedClients, s.Seconds)
 	for _, k := range sortedClients {
 		s.Rounds.Add(k.totalTimes, 1)
@@ -102,7 +102,7 @@ func (r *Analysis) collectClientStats() map[int]*clientStats {
 				k = &clientStats{id: u.Client}
 				all[u.Client] = k
 			}
-			k.numRounds++
+			k.numRounds, k.numSteps = k.numRounds+1, k.numSteps+float64(u.Steps)
 			k.totalTimes.Add(r.phaseDurations(u), 1)
 		}
 	}
@@ -144,13 +144,17 @@ func findBottleneck(all PhaseTimes, clients []*clientStats, seconds float64) Bot
 }
 
 // speedClassShares groups the clients by their measured speed.
-func speedClassShares(clients []*clientStats, seconds float64) (all []ClassShare) {
+func speedClassShares(clients []*clientStats, seconds float64, hasStepsBySpeed bool) (all []ClassShare) {
 	if len(clients) < 4 {
 		return nil
 	}
 	compute, cycles := make([]int64, len(clients)), make([]int64, len(clients))
 	for i, k := range clients {
 		compute[i], cycles[i] = microseconds(k.meanDuration(Compute)), microseconds(k.totalTimes.ClientTime()/k.numRounds)
+		if hasStepsBySpeed { // all rounds take about equally long
+			compute[i] = microseconds(k.totalTimes[Compute] / max(1, k.numSteps))
+			cycles[i] = compute[i]
+		}
 	}
 	names, members := fleet.Classes(compute, cycles)
 	for i, name := range names {

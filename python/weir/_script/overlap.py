@@ -36,7 +36,7 @@ class Overlap:
         """
         self._ranks = ranks
         self._module = module
-        self._overlap: int = local["overlap"]
+        self._overlap: int = local.get("overlap", 0)  # 0 if each round says its own
         self._full_steps: int = local["steps"]
         self._tensors: list[torch.Tensor] = []  # in host memory: the sent model, then the progress
         self._seconds = 0.0
@@ -60,8 +60,11 @@ class Overlap:
 
         """
         tensors = self._module.local_tensors()
-        self.steps = self._overlap * (work.get("steps") or self._full_steps) // self._full_steps
-        if not all(self._ranks.gather(all(bool(t.isfinite().all()) for t in tensors))):
+        configured = self._overlap * (work.get("steps") or self._full_steps) // self._full_steps
+        self.steps = configured or work.get("overlap", 0)
+        if self.steps and not all(
+            self._ranks.gather(all(bool(t.isfinite().all()) for t in tensors))
+        ):
             self.steps = 0
         self.seed, self.lr = int(work["seed"]) + _SEED_OFFSET, work.get("lr")
         self._tensors = [t.to("cpu", copy=True) for t in tensors] if self.steps else []

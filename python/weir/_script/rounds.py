@@ -41,6 +41,11 @@ class RoundOptions(NamedTuple):
     has_start: bool
     has_other_clients: bool
 
+    @property
+    def has_auto_overlap(self) -> bool:
+        """Whether weir chooses each overlap. It cannot for rounds of the script's own length."""
+        return bool(self.local.get("auto_overlap")) and not self.fixed_steps
+
 
 class Rounds:
     """Exchanges the model when a round's steps are done, with or without an overlap."""
@@ -78,7 +83,7 @@ class Rounds:
         self._overlap: Any = None
         if options.keep is not None:
             self._kept = Kept(self._ranks, self._module, options.optimizers, options.keep)
-        if options.local.get("overlap"):
+        if options.local.get("overlap") or options.has_auto_overlap:
             self._overlap = Overlap(self._ranks, self._module, options.local)
             if self._kept is not None:
                 self._kept.add(self._overlap)
