@@ -48,7 +48,7 @@ train-thin-links.yaml the five methods for thin links. Existing files are never 
 In the folder of a Flower app, it writes only weir.yaml.
 
 With --script or --transformers it writes only train.py and train.yaml: an ordinary script with AdamW, warm-up and cosine decay,
-which also runs alone, and a config with one budget of steps and the methods of fine-tune.yaml. Beside your own train.py it
+which also runs alone, and a config with one budget of steps and the methods of shared-data.yaml. Beside your own train.py it
 writes only the config.
 
 Examples:
@@ -90,7 +90,7 @@ next: %[4]s sim %[1]s    a built-in model
 
 // writeScript writes a script that joins a run, and its config.
 func (c *initCmd) writeScript(term console.Terminal) error {
-	methods, err := readMethodSections("fine-tune.yaml")
+	methods, err := readMethodSections("shared-data.yaml")
 	if err != nil {
 		return err
 	}

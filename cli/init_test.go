@@ -37,7 +37,7 @@ func TestInitWritesWhatTheManualShows(t *testing.T) {
 	}
 }
 
-func TestInitGivesScriptsTheMethodsOfFineTune(t *testing.T) {
+func TestInitGivesScriptsTheMethodsOfSharedData(t *testing.T) {
 	dir := t.TempDir()
 	if err := (&initCmd{Dir: dir, Script: true}).Run(console.Terminal{Out: io.Discard}); err != nil {
 		t.Fatal(err)
@@ -46,15 +46,16 @@ func TestInitGivesScriptsTheMethodsOfFineTune(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shipped, err := config.Load("../configs/fine-tune.yaml", nil)
+	shipped, err := config.Load("../configs/shared-data.yaml", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	listMethods := func(c config.Config) []any {
 		return []any{c.Compress, c.Aggregate, c.Staleness, c.Selection, c.Outer, c.Local.StepRule()}
 	}
-	if got, want := listMethods(own), listMethods(shipped); !reflect.DeepEqual(got, want) || own.Stop.Steps == 0 {
-		t.Errorf("got %+v with %d steps, want %+v with a budget", got, own.Stop.Steps, want)
+	got, want := listMethods(own), listMethods(shipped)
+	if !reflect.DeepEqual(got, want) || own.Stop.Steps == 0 || !own.Local.HasAutoOverlap() {
+		t.Errorf("got %+v with %d steps, want %+v with a budget and overlap", got, own.Stop.Steps, want)
 	}
 }
 

@@ -4,7 +4,7 @@
 #   weir sim few-sites     a built-in model on generated data; weir up runs it on a cluster
 #   weir sim few-sites --set 'problem={kind: program, command: [python, train.py]}'     your own trainer
 #
-# docs/few-machines.md explains the settings. thin-links.yaml is for many clients, and fine-tune.yaml for a shared data set.
+# docs/few-machines.md explains the settings. thin-links.yaml is for many clients, and shared-data.yaml for a shared data set.
 seed: 1
 
 problem:

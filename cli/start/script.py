@@ -4,7 +4,7 @@ import math
 
 import torch
 from torch.nn.functional import cross_entropy
-from torch.utils.data import DataLoader, Subset, TensorDataset
+from torch.utils.data import DataLoader, TensorDataset
 
 import weir
 
@@ -13,11 +13,10 @@ STEPS, WARM_UP_STEPS = 1200, 60
 run = weir.join(standalone=True)
 
 torch.manual_seed(0)  # the same data and initial model at every site
-y = torch.arange(6000) % 10  # your data: here points around ten centres
-x = torch.randn(10, 64)[y] + 3 * torch.randn(6000, 64)
-data = TensorDataset(x[:5000], y[:5000])
-data = Subset(data, torch.randperm(len(data))[run.client :: run.clients])  # this site's part
-shuffler = torch.Generator().manual_seed(0)
+y = torch.arange(50_000) % 10  # your data: here points around ten centres
+x = torch.randn(10, 64)[y] + 3 * torch.randn(50_000, 64)
+data = TensorDataset(x[:40_000], y[:40_000])
+shuffler = torch.Generator().manual_seed(run.client)  # every site has all data, in its own order
 batches = weir.Cycle(DataLoader(data, batch_size=32, shuffle=True, generator=shuffler))
 model = torch.nn.Sequential(torch.nn.Linear(64, 64), torch.nn.ReLU(), torch.nn.Linear(64, 10))
 
@@ -29,7 +28,7 @@ def scale_rate(step):  # a linear warm-up, and then a cosine decay
 
 
 def evaluate():
-    return {"loss": cross_entropy(model(x[5000:]), y[5000:]).item()}
+    return {"loss": cross_entropy(model(x[40_000:]), y[40_000:]).item()}
 
 
 optimizer = torch.optim.AdamW(model.parameters(), lr=1e-3)

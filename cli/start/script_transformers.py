@@ -18,6 +18,7 @@ model = transformers.AutoModelForCausalLM.from_config(config)  # or from_pretrai
 
 arguments = transformers.TrainingArguments(
     output_dir=run.folder,  # each site has its own
+    data_seed=run.client,  # every site has all data, in its own order
     max_steps=1200,
     learning_rate=1e-3,  # of AdamW
     warmup_steps=60,
@@ -28,7 +29,7 @@ arguments = transformers.TrainingArguments(
 trainer = transformers.Trainer(
     model,
     arguments,
-    train_dataset=texts[:2000][run.client :: run.clients],  # this site's part
+    train_dataset=texts[:2000],
     eval_dataset=texts[2000:],
     # The trainer's state survives a restart. In a run, its schedule spans stop.steps.
     callbacks=[weir.hf.Callback(run, keep=[], follow_budget=True)],
