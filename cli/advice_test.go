@@ -90,8 +90,8 @@ func TestTroubleIsNamedByItsCause(t *testing.T) {
 	}
 }
 
-func TestTroubleIsNamedByItsCause_Long(t *testing.T) {
-	suite.Long(t)
+func TestTroubleIsNamedByItsCause_Full(t *testing.T) {
+	suite.Full(t)
 	TestTroubleIsNamedByItsCause(t)
 }
 

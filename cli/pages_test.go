@@ -52,8 +52,8 @@ var others = []other{
 	{`.*kubectl .*|weir launch .*`, "tests/scripts/testdata/kubernetes.sh", "in the step kubernetes, with smaller configs"},
 	{`python data\.py .*|weir sim cifar10\.yaml|python plain\.py .*`, "test_same_model_as_plain_torch", "with random images"},
 	{`weir sweep personal\.yaml .*`, "test_personal_models_are_ahead", "in the full tier, with fewer images"},
-	{`.*pip download .*|weir sim examples/lora/.*`, "test_only_adapters_travel", "the packages are kept"},
-	{`python -c 'import weir; .*`, "test_mlflow", "reads what was exported"},
+	{`.*pip download .*|weir sim examples/lora/.*`, "test_only_adapters_travel", "in the full tier; the packages are kept"},
+	{`python -c 'import weir; .*`, "test_mlflow", "in the full tier, which reads what was exported"},
 	{`python -m weir\.devices .*|weir sim .*=phones\.yaml`, "test_a_run_on_the_devices", "with two devices"},
 }
 

@@ -189,10 +189,11 @@ func laughs(out io.Writer) {
 	fmt.Fprint(out, "b: *a9\n")
 }
 
-func TestReadersRefuseExcess(t *testing.T) {
+func TestReadersRefuseExcess_Long(t *testing.T) {
+	suite.Long(t)
 	binary, dir := weir(t)
 	for _, r := range readers {
-		if r.open == "" || !suite.ShouldRun(t, r.name == "config") {
+		if r.open == "" || r.name != "config" && !suite.IsFull() {
 			continue
 		}
 		for name, write := range excess {
@@ -211,11 +212,6 @@ func TestReadersRefuseExcess(t *testing.T) {
 			})
 		}
 	}
-}
-
-func TestReadersRefuseExcess_Long(t *testing.T) {
-	suite.Long(t)
-	TestReadersRefuseExcess(t)
 }
 
 // Games, drawn channels and built-in models have limits, too.

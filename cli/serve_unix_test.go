@@ -60,7 +60,7 @@ func (m *team) kills(name string, flags [][]string) {
 		return slices.DeleteFunc(slices.Clone(runs), func(r service.RunStatus) bool { return r.State.IsFinished() })
 	}
 	killed, asked, submitted := map[string]int{}, map[uint64]service.RunState{}, 0
-	for n := 0; n < suite.Repeats(8, 50); {
+	for n := 0; n < suite.Repeats(3, 50); {
 		for range 3 - len(unfinished()) {
 			m.submit(flags[random.IntN(len(flags))]...)
 			submitted++
@@ -203,8 +203,8 @@ func memoryOf(pid int, name string) int {
 }
 
 // The largest bundle goes from disk to disk.
-func TestALargeBundleNeedsLittleMemory_Long(t *testing.T) {
-	suite.Long(t)
+func TestALargeBundleNeedsLittleMemory_Full(t *testing.T) {
+	suite.Full(t)
 	t.Parallel()
 	m := newTeam(t).found(3)
 	m.join("data: shared", "a")

@@ -24,7 +24,10 @@ func TestEveryUnusedKeyIsAFault_Long(t *testing.T) {
 	if err != nil {
 		t.Fatal(err) // testscript puts it there
 	}
-	for _, u := range config.Uses() {
+	for i, u := range config.Uses() {
+		if !suite.IsSampled(i, 4) {
+			continue
+		}
 		t.Run(u.Key, func(t *testing.T) {
 			t.Parallel()
 			other := otherKind(t, u)

@@ -80,5 +80,5 @@ def all_cells() -> list[ScriptCell]:
 
 
 def short_cells() -> list[ScriptCell]:
-    """Returns every script once, and one of them on a cluster."""
-    return [ScriptCell(kind, "up" if kind == "dpo" else "sim") for kind in KINDS]
+    """Returns a sample of the scripts, and one of them on a cluster."""
+    return [ScriptCell("dpo", "up"), ScriptCell("ema", "sim"), ScriptCell("budget-hf", "sim")]

@@ -117,8 +117,8 @@ func seeds(few int) int { return suite.Repeats(few, 10*few) }
 
 // Clients, links and disks that become slow are named within ten rounds, and nothing else is, also
 // when workers come and go. The alarm ends when the trouble does.
-func TestAlarmsNameTheSlow_Long(t *testing.T) {
-	suite.Long(t)
+func TestAlarmsNameTheSlow_Full(t *testing.T) {
+	suite.Full(t)
 	for seed := range seeds(1) {
 		cfg := loadConfig(t, small, "clients.concurrency=0", "evaluate.every=1000", "stop={versions: 0, time: 10h}",
 			fmt.Sprint("seed=", seed))

@@ -83,7 +83,7 @@ func TestEveryAlarm(t *testing.T) {
 
 	// A lab has no network interface: see TestLeaderLinkAlarmNamesItsCommand and package linkmeter.
 	tested[web.LeaderLink] = true
-	for _, c := range []struct {
+	for i, c := range []struct {
 		kind, fault, sets string
 		begin             func(*alarmLab)
 	}{
@@ -109,7 +109,8 @@ func TestEveryAlarm(t *testing.T) {
 		{kind: web.ExpiringKeys, fault: "a certificate has 30 days left"},
 	} {
 		tested[c.kind] = true
-		if !suite.ShouldRun(t, c.kind == web.FailingClient) {
+		isQuick := c.kind == web.FailingClient
+		if !suite.ShouldRun(t, isQuick) || !isQuick && !suite.IsSampled(i, 3) {
 			continue
 		}
 		sets := []string{"clients.concurrency=0", "evaluate.every=1000", "stop={versions: 0, time: 10h}"}
@@ -202,8 +203,8 @@ func newAiling(t *testing.T, p ailing, cfg config.Config) *alarmLab {
 
 // A run with rounds of half a minute raises no alarm while all is well. The full form lasts two
 // days of virtual time.
-func TestNoAlarmWhileAllIsWell_Long(t *testing.T) {
-	suite.Long(t)
+func TestNoAlarmWhileAllIsWell_Full(t *testing.T) {
+	suite.Full(t)
 	hours := suite.Repeats(1, 48)
 	cfg := loadConfig(t, small, "clients.concurrency=0", "aggregate={kind: fedbuff, size: 3}", "stop={versions: 0, time: 1000h}")
 	opened, err := cfg.OpenProblem(t.Context(), problem.Machine{})

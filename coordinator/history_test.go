@@ -212,7 +212,7 @@ type newestSeen struct{ version uint64 }
 // come one after another.
 func TestHistoryIsLinearizable_Long(t *testing.T) {
 	suite.Long(t)
-	seeds := suite.Repeats(5, 50)
+	seeds := suite.Repeats(3, 50)
 	cfg := lossyConfig(t)
 	for seed := range seeds {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {

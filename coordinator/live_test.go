@@ -113,8 +113,8 @@ func evaluate[T any](t *testing.T, b *headless.Browser, script string) T {
 // With ten thousand clients the page stays short, on a phone too, and leads to every one of them:
 // by pages, in any order, and by a search. All of them are absent here, which makes the page no
 // shorter.
-func TestLivePageOfThousands_Long(t *testing.T) {
-	suite.Long(t)
+func TestLivePageOfThousands_Full(t *testing.T) {
+	suite.Full(t)
 	b := headless.Open(t)
 	s := newHTTPLab(t, loadConfig(t, "name: thousands\nproblem: {kind: none, dim: 100}\nclients: {count: 10000}"), 1)
 	urls := s.startNodes()

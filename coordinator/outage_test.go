@@ -13,8 +13,8 @@ import (
 // Time in which workers are away lengthens no step: the sum of a version's weights stays what it
 // was, whether all were away or most, for a second, for less than their lease, or for minutes in
 // which hundreds of windows pass.
-func TestOutagesLengthenNoStep_Long(t *testing.T) {
-	suite.Long(t)
+func TestOutagesLengthenNoStep_Full(t *testing.T) {
+	suite.Full(t)
 	cfg := lossyConfig(t, "aggregate={kind: fedfix, window: 1s, weights: unbiased}", "clients.link.latency=1ms", "stop.time=12m")
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, cfg, 1)

@@ -39,10 +39,13 @@ func outcomes(t *testing.T, run *record.Loaded) (all []outcome) {
 // same versions of the same updates, however slow messages and disks were.
 func TestMeasuredRunIsRepeated_Long(t *testing.T) {
 	suite.Long(t)
-	for _, policy := range []string{
+	for i, policy := range []string{
 		"aggregate.memory=mean", "{kind: fedbuff, size: 2}", "{kind: fedasync}", "{kind: fedfix, window: 200ms}",
 		"{kind: fedfix}", "{kind: fedavg, quorum: 0.6}", "{kind: fedavg, deadline: 300ms}",
 	} {
+		if !suite.IsSampled(i, 3) {
+			continue
+		}
 		if policy[0] == '{' {
 			policy = "aggregate=" + policy
 		}

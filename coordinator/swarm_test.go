@@ -37,7 +37,7 @@ func TestSwarm(t *testing.T) {
 
 func TestSwarm_Long(t *testing.T) {
 	suite.Long(t)
-	runSwarm(t, suite.Seed()+10, suite.Repeats(60, 200))
+	runSwarm(t, suite.Seed()+10, suite.Repeats(20, 200))
 }
 
 func TestSwarm_Full(t *testing.T) {

@@ -16,6 +16,17 @@ os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"  # py
 os.environ["PYTHONPATH"] = f"{HERE.parent}/python:{HERE.parent}/python/tests/startup"
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    """Declares the mark of the slow tests."""
+    config.addinivalue_line("markers", "full: takes too long for each change")
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Skips the slow tests outside the full tier."""
+    if item.get_closest_marker("full") and os.environ.get("WEIR_TESTS") != "full":
+        pytest.skip("set WEIR_TESTS=full")
+
+
 @pytest.fixture
 def sim(tmp_path: Path) -> Callable[..., weir.Record]:
     """Returns a function that simulates an example's config, with changes to its keys.

@@ -3,6 +3,7 @@ package report
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -66,7 +67,8 @@ func TestPagesInABrowser(t *testing.T) {
 	b := headless.Open(t)
 	dir := t.TempDir()
 	for name, runs := range samplePages(t) {
-		if !suite.ShouldRun(t, name == "seeds") {
+		isSampled := suite.IsFull() || slices.Contains([]string{"seeds", "fedfix", "four"}, name)
+		if !suite.ShouldRun(t, name == "seeds") || !isSampled {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -76,7 +78,7 @@ func TestPagesInABrowser(t *testing.T) {
 		})
 	}
 	for name, write := range forecastPages() {
-		if !suite.ShouldRun(t, false) {
+		if !suite.ShouldRun(t, false) || !suite.IsFull() {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

@@ -93,11 +93,12 @@ func tryAttack(t *testing.T, cfg config.Config, often float64) (accuracy float64
 
 // Three of nine clients whose update is at random moments -30 times what it should be cost at most
 // two points of accuracy, and these updates are refused by name. Without a bound the model is lost.
-func TestWrongUpdatesCostLittle(t *testing.T) {
+func TestWrongUpdatesCostLittle_Long(t *testing.T) {
+	suite.Long(t)
 	for policy, stop := range map[string]string{ // after about as many updates each
 		"fedavg": "360s", "fedbuff, size: 4": "120s", "fedfix": "120s", "fedasync": "120s", "default": "120s",
 	} {
-		if !suite.ShouldRun(t, policy == "default") {
+		if policy != "default" && !suite.IsFull() {
 			continue
 		}
 		t.Run(policy, func(t *testing.T) {
@@ -126,11 +127,6 @@ func TestWrongUpdatesCostLittle(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestWrongUpdatesCostLittle_Long(t *testing.T) {
-	suite.Long(t)
-	TestWrongUpdatesCostLittle(t)
 }
 
 // With unbiased weights a slow client overshoots, which raises the norm bound. Wrong updates must not
@@ -198,8 +194,8 @@ func TestTheMemoryForgetsAWrongFirstUpdate_Long(t *testing.T) {
 
 // Today's defaults begin with longer steps than those of 0.2.0, so a wrong first update moves the
 // model further. Single seeds differ by over ten points either way, and the mean must not be worse.
-func TestLongerFirstStepsDoNotHelpAttackers_Long(t *testing.T) {
-	suite.Long(t)
+func TestLongerFirstStepsDoNotHelpAttackers_Full(t *testing.T) {
+	suite.Full(t)
 	var before, now float64
 	const seeds = 12
 	for seed := 1; seed <= seeds; seed++ {

@@ -22,7 +22,7 @@ import (
 func TestLateJoinersAreNotRefused_Long(t *testing.T) {
 	suite.Long(t)
 	policies := []string{"seed=1", "aggregate.kind=fedavg", "aggregate.kind=fedasync", "aggregate.kind=fedbuff", "aggregate.kind=fedfix"}
-	for seed := range 50 {
+	for seed := range suite.Repeats(10, 50) {
 		random := rand.New(rand.NewPCG(uint64(seed), 34))
 		var machines strings.Builder
 		machines.WriteString("machines:\n")
@@ -63,7 +63,7 @@ func TestLateJoinersAreNotRefused_Long(t *testing.T) {
 
 var (
 	firstFleet = flag.Int("first-fleet", 0, "seed of the first fleet with unequal sizes")
-	fleetCount = flag.Int("fleets", 50, "number of fleets with unequal sizes")
+	fleetCount = flag.Int("fleets", suite.Repeats(10, 50), "number of fleets with unequal sizes")
 )
 
 // The norm bound of clusters refuses no honest client in fleets whose sizes differ by up to 100 to 1,

@@ -21,8 +21,8 @@ import (
 // has them. With an update memory the model knows them as well as with FedAvg.
 //
 // With WEIR_DATA, the full form runs the comparison on Fashion-MNIST.
-func TestMemoryHearsSlowClients_Long(t *testing.T) {
-	suite.Long(t)
+func TestMemoryHearsSlowClients_Full(t *testing.T) {
+	suite.Full(t)
 	s := slowData{data: "synthetic", clients: 40, hidden: 32, seeds: 2, rounds: 600, until: 60}
 	if n := suite.Repeats(5, 5); suite.IsFull() && os.Getenv("WEIR_DATA") != "" {
 		s = slowData{data: "fashion-mnist", clients: 100, hidden: 128, seeds: n, rounds: 500, until: 40}

@@ -19,8 +19,8 @@ import (
 // with two vectors in all and a fiftieth of the bytes.
 //
 // With WEIR_DATA, the full form runs the comparison on Fashion-MNIST.
-func TestMemoryIsAsFastAsRingleader_Long(t *testing.T) {
-	suite.Long(t)
+func TestMemoryIsAsFastAsRingleader_Full(t *testing.T) {
+	suite.Full(t)
 	sets, seeds, until, every, goal := []string{"clients={count: 20, concurrency: 20}", "problem.model.hidden=[16]"}, 5, 40, 1., .15
 	own, rate := "0.1", "0.05" // learning rates: the best of five each, on other seeds
 	if n := suite.Repeats(30, 30); suite.IsFull() && os.Getenv("WEIR_DATA") != "" {

@@ -16,7 +16,7 @@ import (
 // solves it in one round. The default policy must settle too, whatever the clients' sizes and speeds.
 func TestRandomFleetsSettle_Long(t *testing.T) {
 	suite.Long(t)
-	for seed := range uint64(200) {
+	for seed := range uint64(suite.Repeats(40, 200)) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		n := []int{2, 3, 4, 6, 10, 30}[r.IntN(6)]
 		sizeSpread, speedSpread, timeFollowsSize := 1.5*float64(r.IntN(2)), .5*float64(r.IntN(3)), r.IntN(2) == 0

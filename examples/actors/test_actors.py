@@ -1,6 +1,7 @@
 import pytest
 
 
+@pytest.mark.full
 def test_either_half_of_vcpo_makes_stale_policies_harmless(sim):
     def simulate_reward(scale, baseline, *changes):
         args = f"problem.args={{lr: 10, scale: {scale}, baseline: {baseline}}}"

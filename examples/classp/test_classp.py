@@ -10,6 +10,7 @@ DATA = Path(os.environ.get("WEIR_DATA", "data")).absolute()
     not all((DATA / name).exists() for name in ("mnist", "fashion-mnist")),
     reason="set WEIR_DATA to the folder of MNIST and Fashion-MNIST",
 )
+@pytest.mark.full
 def test_forgets_less_than_sgd(sim, monkeypatch):
     monkeypatch.setenv("WEIR_DATA", str(DATA))
     short = "problem.args.switch=10", "stop.versions=20"

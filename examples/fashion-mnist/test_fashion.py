@@ -11,6 +11,7 @@ DATA = Path(os.environ.get("WEIR_DATA", "data")).absolute()
 @pytest.mark.skipif(
     not (DATA / "fashion-mnist").exists(), reason="set WEIR_DATA to the folder of Fashion-MNIST"
 )
+@pytest.mark.full
 def test_as_accurate_as_the_built_in_problem(sim, monkeypatch):
     monkeypatch.setenv("WEIR_DATA", str(DATA))
     changes = ["stop.versions=10", "evaluate.every=5"]

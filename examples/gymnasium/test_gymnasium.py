@@ -76,6 +76,7 @@ def test_afedpg_is_sooner_than_waiting_for_all():
 
 @pytest.mark.usefixtures("sim")
 @pytest.mark.parametrize("name", ["nigt-half", "harpg-all", "vcpo"])
+@pytest.mark.full
 def test_method_learns(name, tmp_path, monkeypatch):
     monkeypatch.setattr(compare, "MAX_UPDATES", 96)
     record = compare.simulate_method(compare.METHODS[name], "CartPole-v1", 1, tmp_path / "run")
@@ -92,6 +93,7 @@ def test_ratios_come_from_the_staleness_of_the_run(sim):
     assert simulate_ess() < 0.99
 
 
+@pytest.mark.full
 def test_long_episodes_arrive_staler(sim):
     record = sim("gymnasium/episodes.yaml", "stop.versions=100")
     updates = record.updates()

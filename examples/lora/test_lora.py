@@ -16,6 +16,7 @@ def news():
         pytest.skip(str(err))
 
 
+@pytest.mark.full
 def test_only_adapters_travel(sim, news):
     short = ["stop.versions=1", "local.steps=1", "clients.concurrency=1", "problem.args.test=16"]
     record = sim("lora/lora.yaml", *short, "problem.processes=1")

@@ -47,6 +47,10 @@ func ShouldRun(t *testing.T, quick bool) bool {
 	return quick != (strings.HasSuffix(name, "_Long") || strings.HasSuffix(name, "_Full"))
 }
 
+// IsSampled reports whether a slow matrix runs the case with this index. The full form runs all, and
+// the others one in divisor, beginning with the first.
+func IsSampled(index, divisor int) bool { return IsFull() || index%divisor == 0 }
+
 // Repeats returns how many seeds, kills or trials a test makes: WEIR_REPEAT, or else its tier's number.
 func Repeats(usual, full int) int {
 	if IsFull() {

@@ -101,7 +101,7 @@ func TestModelsLearn_Data(t *testing.T) {
 // rate .05, one epoch, 100 rounds.
 func TestReferenceAccuracies_Data(t *testing.T) {
 	dir := suite.Data(t, "fashion-mnist")
-	for seed := uint64(1); seed <= 3; seed++ {
+	for seed := uint64(1); seed <= uint64(suite.Repeats(1, 3)); seed++ {
 		for _, test := range []struct {
 			partition                  partition.Rule
 			best, bestTo, last, lastTo float64

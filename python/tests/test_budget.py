@@ -166,8 +166,8 @@ def read_rates(folder, client=0):
 @pytest.mark.parametrize(
     "changes, args",
     [
-        ([], {"keep": False}),
-        ([], {"keep": False, "crash": 9}),
+        pytest.param([], {"keep": False}, marks=full),
+        pytest.param([], {"keep": False, "crash": 9}, marks=full),
         (["local.overlap=2"], {"keep": True, "crash": 9}),
     ],
 )

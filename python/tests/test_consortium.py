@@ -20,8 +20,7 @@ ROUNDS, STEPS, LR = 10, 5, 0.2
 FEDAVG = f"aggregate: {{kind: fedavg}}\nstop: {{versions: {ROUNDS}}}\nclients: {{count: 4}}\n"
 
 KINDS = ["table", "trainer", "stream", "join", "hf"]
-SHORT = {("service", "table"), ("service", "trainer"), ("service", "join")}
-SHORT |= {("cluster", "table"), ("cluster", "stream")}
+SHORT = {("service", "table"), ("service", "trainer"), ("cluster", "table"), ("cluster", "stream")}
 
 
 def read_table(path):
@@ -145,6 +144,7 @@ def test_a_table_travels_only_if_asked(service, tmp_path):
     assert "2 files" in service.run("ada", "submit", config, "--send-tables")
 
 
+@full
 def test_a_site_without_its_table_is_named(service, tmp_path):
     for site in "oslo", "bern", "porto":
         data = service.root / site / "data"
@@ -176,6 +176,7 @@ def test_sites_whose_labels_have_nothing_in_common_are_named(cluster, tmp_path):
     assert "labels of ghent (0, 1, ere) have nothing in common with those of oslo, bern" in error
 
 
+@full
 def test_a_late_site_takes_the_schema_of_the_run(cluster, tmp_path):
     more = "clients: {count: 4, minimum: 3}\naggregate: {kind: fedavg}\nevaluate: {every: 20}\n"
     more += "stop: {versions: 0, target: {metric: test_accuracy, value: 0.01}}\n"

@@ -50,7 +50,8 @@ def test_steps_after_the_run_are_undone(tmp_path, command, change):
     require_final_model(tmp_path, record)
 
 
-@pytest.mark.parametrize("command", ["sim", pytest.param("up", marks=full)])
+@full
+@pytest.mark.parametrize("command", ["sim", "up"])
 def test_a_script_without_steps_is_named(tmp_path, command):
     _, said = train(tmp_path, command=command, lengths=[0, 4])
     assert "client 0 has finished without training" in said
@@ -84,12 +85,14 @@ def test_a_script_that_is_interrupted_is_started_again(tmp_path, cause):
     require_final_model(tmp_path, record)
 
 
+@full
 def test_a_run_without_a_limit_ends_although_its_scripts_read_over(tmp_path):
     record, said = train(tmp_path, kind="forgets", lengths=[6, 9], watches=True)
     assert "call run.finish() after the training loop" in said
     assert record.updates()["steps"].sum() == 15
 
 
+@full
 def test_a_terminated_script_is_named(tmp_path):
     record, said = train(tmp_path, "ends.py", "problem.exit_timeout=8s", kind="stalls")
     assert "terminated the script of client 1" in said and "raise problem.exit_timeout" in said
@@ -110,6 +113,7 @@ def test_master_weights_and_wrappers_change_nothing(tmp_path):
             assert "running" in name or torch.equal(wrapped[name], models[0][name])
 
 
+@full
 def test_state_that_is_not_shared_is_named(tmp_path):
     _, said = train(tmp_path, "ends.py", "aggregate.kind=fedavg", "local.steps=20", kind="faulty")
     assert "frozen parameters differ between the trainers" in said
@@ -117,7 +121,8 @@ def test_state_that_is_not_shared_is_named(tmp_path):
     assert "HiddenSGD has overwritten the global model" in said
 
 
-@pytest.mark.parametrize("lora", [pytest.param(False, marks=full), True])
+@full
+@pytest.mark.parametrize("lora", [False, True])
 def test_hugging_face_saves_and_exports_the_final_model(tmp_path, lora):
     peft, transformers = pytest.importorskip("peft"), pytest.importorskip("transformers")
     from ends_hf import WORDS, make_base, make_texts
@@ -156,7 +161,8 @@ def test_early_stopping_sends_the_last_steps_and_no_checkpoint(tmp_path):
     assert "load_best_model_at_end is not applied" in said
 
 
-@pytest.mark.parametrize("command", ["sim", pytest.param("up", marks=full)])
+@full
+@pytest.mark.parametrize("command", ["sim", "up"])
 def test_a_stage_after_the_end_fails_the_run(tmp_path, command):
     pytest.importorskip("pytorch_lightning")
     alone = ["clients={count: 1, concurrency: 1, durations: [1]}", "aggregate.kind=fedavg"]

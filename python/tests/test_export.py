@@ -1,6 +1,7 @@
 """What other programs read of a run, with their own readers."""
 
 import pytest
+from tiers import full
 
 import weir
 
@@ -30,6 +31,7 @@ def test_tensorboard(record):
     assert loss[1].wall_time - loss[0].wall_time == pytest.approx(1.5)
 
 
+@full
 def test_mlflow(record, tmp_path, monkeypatch):
     mlflow = pytest.importorskip("mlflow")
     monkeypatch.setenv("MLFLOW_ALLOW_FILE_STORE", "true")  # needs no database
@@ -44,6 +46,7 @@ def test_mlflow(record, tmp_path, monkeypatch):
     assert "config.yaml" in [a.path for a in client.list_artifacts(run.info.run_id)]
 
 
+@full
 def test_wandb(record, monkeypatch):
     monkeypatch.setenv("WANDB_ERROR_REPORTING", "false")  # nothing leaves this machine
     wandb = pytest.importorskip("wandb")

@@ -136,6 +136,7 @@ def test_results_are_flowers(app, prefix, strategy):
     assert "round_train_loss" in weir.read("run").updates()
 
 
+@full
 @pytest.mark.parametrize("strategy", ["Feedback", "Choosy"])
 def test_messages_may_depend_on_results_and_skip_clients(app, strategy):
     simulate(f"problem.args.strategy={strategy}")
@@ -153,7 +154,8 @@ def test_history_and_best_model_are_flowers(app, command):
     assert_close(recorded.tolist(), read_files(".")["history.json"])
 
 
-@pytest.mark.parametrize("command", ["sim", pytest.param("up", marks=full)])
+@full
+@pytest.mark.parametrize("command", ["sim", "up"])
 def test_own_loop_stops_early(app, command):
     sets = ["problem.processes=1", "problem.args.strategy=Patient"]
     run_weir(command, "app", "--out=run", sets=sets)
@@ -199,6 +201,7 @@ def test_cluster_gives_flowers_results(app):
     assert_as_in_flower(app, "", "FedYogi")
 
 
+@full
 def test_init_writes_a_config_that_makes_the_app_asynchronous(app):
     run_weir("init", "app")
     config = app / "weir.yaml"
@@ -296,6 +299,7 @@ def scripts(app):
     return app / "scripts"
 
 
+@full
 def test_script_that_starts_a_simulation(scripts, monkeypatch):
     monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "7")
     done = run_weir("sim", str(scripts / "sim.py"), "--out=run")
@@ -332,6 +336,7 @@ def test_scripts_are_refused_before_the_run(scripts, change, reason):
     assert not Path("run").exists()
 
 
+@full
 @pytest.mark.parametrize(
     ("source", "reason"),
     [

@@ -108,7 +108,7 @@ SETTINGS = {
     "lightning in mixed precision": 16,
     "lightning by hand": 16,
 }
-QUICK = {"hf accumulates", "lightning with two optimisers"}
+QUICK = {"hf accumulates"}
 
 
 @pytest.mark.parametrize("setting", SETTINGS)
@@ -140,6 +140,7 @@ def test_clients_count_by_their_data(sim, tmp_path):
     assert np.allclose(next(iter(record.model().values())), 0.1, atol=1e-6)
 
 
+@full
 def test_what_nobody_said_is_missing(sim, tmp_path):
     """A script that says neither its losses nor its size has no loss of 0, and no bias of 0."""
     ended = sim("problem.args={silent: true}")

@@ -110,6 +110,7 @@ def test_the_schedule_applies_once(rate, reads_first, has_scheduler, applies, ex
     assert optimizer.param_groups[0]["lr"] == pytest.approx(expected)
 
 
+@full
 def test_a_layer_unfrozen_later_ends_the_run(tmp_path):
     ended = simulate(tmp_path, SCRIPT, "unfreezes", "steps: 2")
     assert ended.returncode == 1 and "0.weight has changed" in ended.stderr

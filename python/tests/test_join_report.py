@@ -48,6 +48,7 @@ stop: {{versions: 3}}
     assert list(weir.read(tmp_path / "run").updates()["round_accuracy"]) == [0.25] * 3
 
 
+@full
 def test_an_error_in_attach_reaches_the_terminal(tmp_path):
     script = SCRIPT.replace("optimizer)", 'optimizer, evaluate=dict, metrics=["acc"])')
     (tmp_path / "train.py").write_text(script)

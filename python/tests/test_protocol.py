@@ -11,6 +11,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from tiers import full
 
 import weir
 from weir._protocol.wire import Wire
@@ -19,7 +20,8 @@ HERE = Path(__file__).parent
 
 
 @pytest.mark.parametrize(
-    "name, library", [("admm", "numpy"), ("digits", "torch"), ("regression", "jax")]
+    "name, library",
+    [("admm", "numpy"), ("digits", "torch"), pytest.param("regression", "jax", marks=full)],
 )
 def test_trainer_program(name, library):
     if not importlib.util.find_spec(library):

@@ -66,12 +66,13 @@ def test_simulation(tmp_path, kind, other_sites, crash):
     check_run(tmp_path, [2] + other_sites * [1])
 
 
+@full
 @pytest.mark.parametrize(
     "kind, args",
     [
         ("ddp", {"second_device": True}),
-        pytest.param("fsdp", {"second_device": True, "length": 4 * STEPS}, marks=full),
-        pytest.param("zero", {"crash": 7}, marks=full),
+        ("fsdp", {"second_device": True, "length": 4 * STEPS}),
+        ("zero", {"crash": 7}),
     ],
 )
 def test_every_rank_saves_the_final_model(tmp_path, kind, args):
@@ -220,7 +221,8 @@ def seconds_until_dead(processes):
     return time.monotonic() - began
 
 
-@pytest.mark.parametrize("victim", ["weir", pytest.param("launcher", marks=full)])
+@full
+@pytest.mark.parametrize("victim", ["weir", "launcher"])
 def test_busy_ranks_do_not_outlive_their_job(tmp_path, victim):
     """The ranks would sleep for an hour, without a message that tells them anything."""
     (tmp_path / "sleeps.py").write_text(

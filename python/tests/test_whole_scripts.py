@@ -164,13 +164,14 @@ def test_a_script_that_fails_at_one_step_ends_the_run_with_its_error(tmp_path, c
     assert "has failed 3 times after 7 steps" in said and "MemoryError: batch 7" in said
 
 
+@full
 @pytest.mark.parametrize(
     "command, change",
     [
         ("sim", "local.pipeline=0"),
-        pytest.param("up", "local.pipeline=0", marks=full),
-        pytest.param("sim", "local.pipeline=1", marks=full),
-        pytest.param("sim", "aggregate.kind=fedasync", marks=full),
+        ("up", "local.pipeline=0"),
+        ("sim", "local.pipeline=1"),
+        ("sim", "aggregate.kind=fedasync"),
     ],
 )
 def test_a_run_that_its_scripts_ended_is_extended(tmp_path, command, change):

@@ -18,7 +18,7 @@ import (
 var slowTestsPattern = regexp.MustCompile(`^(pytest/(bench|export|jax|join|models|notebook|protocol|state|testing)|` +
 	`pytest/(binding|consortium|flower|join_habits|keep|kept|noise|overlap|pretrained|private|ranks|start)|` +
 	`pytest/(after_training|co2|ending|five_methods|join_report|modules|parallel|private_models|slurm)|` +
-	`pytest/(interruptions|joining|stalling|validation|waits)|` +
+	`pytest/(hf_progress|interruptions|joining|secure_aggregation|stalling|steering|validation|waits|whole_scripts)|` +
 	`example/(actors|cifar10|classp|fashion|graph|gymnasium|halpern|languages|lora|operators|personal|news|spirals))$`)
 
 // releaseTestChecks run the release's own tests against today's build.
