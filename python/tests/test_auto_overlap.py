@@ -66,7 +66,7 @@ def test_overlap_follows_the_link_through_a_restart(tmp_path):
 
 @full
 def test_fast_links_have_no_overlap(tmp_path):
-    record = run_script(tmp_path, "clients.link.latency=30ms")
+    record = run_script(tmp_path, "clients.link.latency=20ms")  # fast for the short rounds too
     np.testing.assert_allclose(record.model()["weight"].ravel(), compute_model([0] * 5), rtol=1e-6)
     assert "overlapped_steps" not in record.summary
 
