@@ -21,6 +21,10 @@
 //	program  a user's shell script gives the same facts with both builds: launches, sites that come
 //	         and go, sweeps after an edit
 //	roll     a running cluster is upgraded process by process, and downgraded again
+//	recorded the release gives the stored outcomes of the generated programs
+//
+// A check named generated/FAMILY/CELL runs such a program with today's build, and compares it with
+// the stored outcomes of all releases: families.go.
 package main
 
 import (
@@ -51,6 +55,7 @@ type options struct {
 	Binary  string `type:"existingfile" help:"Today's binary, instead of building it."`
 	Python  string `placeholder:"PROGRAM" help:"A Python with numpy, torch and pytest (default: that of .ci/run --install)."`
 	Keep    string `type:"path" placeholder:"DIR" help:"New folder for the runs and logs, which then stay."`
+	Record  bool   `help:"Store the outcomes of the checks RELEASE/recorded/, instead of comparing them."`
 	Verbose bool   `short:"v" help:"Print every check, with its time."`
 }
 
@@ -71,14 +76,17 @@ func checkUpgrades(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	allowed, err := parseAllowed(allowListText, releases[len(releases)-1].version)
+	newest := releases[len(releases)-1]
+	versions := append(slices.Clip(newest.earlierVersions), newest.version)
+	allowed, err := parseAllowed(allowListText, newest.version)
 	if err != nil {
 		return err
 	}
 	releases = selectReleases(releases, o)
-	if len(releases) == 1 {
-		maps.DeleteFunc(allowed, func(name string, _ []string) bool { return !strings.HasPrefix(name, releases[0].version+"/") })
-	}
+	maps.DeleteFunc(allowed, func(name string, _ []string) bool {
+		version, _, _ := strings.Cut(name, "/")
+		return slices.Contains(versions, version) && !slices.ContainsFunc(releases, func(r release) bool { return r.version == version })
+	})
 	work := o.Keep
 	if work == "" {
 		if work, err = os.MkdirTemp(findTempDir(), "upgrade"); err != nil {
@@ -122,10 +130,15 @@ func selectReleases(releases []release, o options) []release {
 	}
 	hasAlternatives := strings.Contains(regexp.MustCompile(`\(.*\)`).ReplaceAllString(o.Run, ""), "|")
 	named := slices.IndexFunc(releases, func(r release) bool { return strings.HasPrefix(o.Run, r.version+"/") })
-	if named < 0 || hasAlternatives {
+	switch {
+	case hasAlternatives:
 		return releases
+	case named >= 0:
+		return releases[named : named+1]
+	case strings.HasPrefix(o.Run, generatedGroup):
+		return nil
 	}
-	return releases[named : named+1]
+	return releases
 }
 
 // schemaSampleDivisor makes the short form resume and join one in this many runs for single keys.
@@ -177,7 +190,8 @@ func collectChecks(ctx context.Context, o options, releases []release, work stri
 	if err != nil {
 		return nil, err
 	}
-	var checks []check
+	stored := &outcomeStore{dir: filepath.Join("tests/upgrade", generatedFolder)}
+	checks := listGeneratedChecks(today, stored, o.Seed) // first, because some wait for a minute
 	for i, r := range releases {
 		p := &releasePair{release: r, old: builds[i], current: today, inputsDir: filepath.Join(work, r.version, "inputs")}
 		p.old.python = python
@@ -186,13 +200,15 @@ func collectChecks(ctx context.Context, o options, releases []release, work stri
 			return nil, fmt.Errorf("listing the configs of release %s: %w", r.version, err)
 		}
 		for _, c := range slices.Concat(p.apiChecks(), p.releaseTestChecks(), p.resumeChecks(), p.outputChecks(), p.programChecks(),
-			p.caseChecks(cases)) {
+			p.caseChecks(cases), p.recordedChecks(stored, o.Record)) {
 			c.name = r.version + "/" + c.name
 			c.slow = c.slow || schemaCheckPattern.MatchString(c.name) && !isSampled(c.name, o.Seed, schemaSampleDivisor)
-			if c.needsPython && python == "" {
-				c.run = func(context.Context, string) ([]difference, error) { return nil, errNoPython }
-			}
 			checks = append(checks, c)
+		}
+	}
+	for i, c := range checks {
+		if c.needsPython && python == "" {
+			checks[i].run = func(context.Context, string) ([]difference, error) { return nil, errNoPython }
 		}
 	}
 	return checks, nil

@@ -32,11 +32,9 @@ func (p *releasePair) programChecks() (checks []check) {
 		}
 		checks = append(checks, check{
 			name: "program/" + strings.TrimSuffix(path.Base(file), ".sh"), needsPython: true,
-			// A program stands for the first release that could run it.
-			slow: !strings.Contains(string(text), "# since: "+p.version+"\n"),
 			run: func(ctx context.Context, dir string) ([]difference, error) {
-				want, oldErr := p.runProgram(ctx, p.old, filepath.Join(dir, "old"), string(text))
-				got, todayErr := p.runProgram(ctx, p.current, filepath.Join(dir, "new"), string(text))
+				want, oldErr := p.runWrittenProgram(ctx, p.old, filepath.Join(dir, "old"), string(text))
+				got, todayErr := p.runWrittenProgram(ctx, p.current, filepath.Join(dir, "new"), string(text))
 				return compareProgramFacts(want, got), errors.Join(err, oldErr, todayErr)
 			},
 		})
@@ -44,17 +42,25 @@ func (p *releasePair) programChecks() (checks []check) {
 	return checks
 }
 
-// runProgram returns the facts that a program has printed with the build b as weir.
-func (p *releasePair) runProgram(ctx context.Context, b build, dir, program string) (map[string]string, error) {
+// runWrittenProgram returns the facts that a program has printed with the build b as weir.
+func (p *releasePair) runWrittenProgram(ctx context.Context, b build, dir, program string) (map[string]string, error) {
+	if err := os.Mkdir(dir, 0o777); err != nil {
+		return nil, err
+	}
+	return runProgram(ctx, b.commandInDir(dir).withEnv("RELEASE_DIR="+p.old.dir, "SOURCE="+b.sourceDir), program)
+}
+
+// runProgram runs a shell script after the prelude, in the command's empty folder, and returns its facts.
+func runProgram(ctx context.Context, c command, program string) (map[string]string, error) {
 	prelude, err := programFiles.ReadFile(programsFolder + "/prelude.bash")
-	if err = errors.Join(err, os.Mkdir(dir, 0o777)); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	port, err := reserveAdjacentPorts(4)
 	if err != nil {
 		return nil, err
 	}
-	c := b.commandInDir(dir).withEnv("RELEASE_DIR="+p.old.dir, "SOURCE="+b.sourceDir, fmt.Sprint("PORT=", port))
+	c = c.withEnv(fmt.Sprint("PORT=", port))
 	script, err := c.start(ctx, "program.log", "bash", "-c", string(prelude)+program)
 	if err != nil {
 		return nil, err
@@ -63,13 +69,17 @@ func (p *releasePair) runProgram(ctx context.Context, b build, dir, program stri
 	if err := script.wait(ctx); err != nil || script.err != nil {
 		return nil, errors.Join(err, script.exitError())
 	}
-	text, err := os.ReadFile(filepath.Join(dir, "facts"))
+	text, err := os.ReadFile(filepath.Join(c.dir, "facts"))
+	return parseFacts(string(text)), err
+}
+
+func parseFacts(text string) map[string]string {
 	facts := map[string]string{}
-	for line := range strings.Lines(string(text)) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
-		facts[name] = value
+	for line := range strings.Lines(text) {
+		name, value, _ := strings.Cut(line, ":")
+		facts[name] = strings.TrimSpace(value)
 	}
-	return facts, err
+	return facts
 }
 
 func compareProgramFacts(want, got map[string]string) (differences []difference) {

@@ -146,6 +146,7 @@ func TestOnlyTheShortFormLeavesOutOlderReleases(t *testing.T) {
 		{}:                                "0.3.0",
 		{List: true}:                      "0.3.0",
 		{Full: true}:                      "0.1.0 0.2.0 0.3.0",
+		{Run: "generated/sweep/"}:         "",
 		{Run: "resume/"}:                  "0.1.0 0.2.0 0.3.0",
 		{Run: "0.2.0/(new|join)/"}:        "0.2.0",
 		{Run: "0.2.0/new/|0.1.0/resume/"}: "0.1.0 0.2.0 0.3.0",
