@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"sync"
 	"time"
 
@@ -49,6 +50,7 @@ type leader[T vec.Float] struct {
 	wasRepeatedHeartbeat     bool             // the newest call only renewed a lease
 	fleet                    fleetSummary
 	failures                 failureTracker
+	retryPause               retryPause
 	clientsToNotify          map[uint32]bool // clients whose worker needs a notification
 	memoryEpoch              uint32          // feedback epoch of the update memory; see notifyMemoryResetLocked
 	mustAnnounceStop         bool            // the run has stopped, and a heartbeat must announce that
@@ -212,8 +214,9 @@ func (l *leader[T]) loop(ctx context.Context) error {
 		case due := <-heartbeat.C:
 			l.sessions.leaseClock.throttle.recordTick(due, len(l.sessions.workers))
 			l.sendHeartbeatIfDue()
+			err = l.followRetries(ctx)
 			l.sampleOwnClock()
-			err = l.expireLeases(ctx)
+			err = errors.Join(err, l.expireLeases(ctx))
 			l.checkOverdueRounds()
 			l.publishProgress()
 		case <-l.wake:
@@ -250,7 +253,7 @@ func (l *leader[T]) nextTimestamp() int64 {
 		l.lastTimestamp = max(l.lastTimestamp, s.Time) // run time is frozen before the start and after the stop
 	case l.n.cfg.hasFixedDurations():
 		l.lastTimestamp = max(l.lastTimestamp, s.Time) // only the configured durations advance run time; a restart does not
-	case l.isClockPaused:
+	case l.isClockPaused || l.retryPause.isActive:
 		l.runStartTime, l.n.stateUpdatedAt = time.Time{}, time.Now().Add(-time.Duration(max(0, l.lastTimestamp-s.Time)))
 		l.n.publishStatusLocked()
 	case l.runStartTime.IsZero():

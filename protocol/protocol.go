@@ -134,6 +134,8 @@ type Delays struct {
 	TrainingSeconds int  `json:",omitzero"` // the longest time that a round has been with the trainer
 	DownloadSeconds int  `json:",omitzero"` // the longest time that a round has waited for its model
 	IsRetrying      bool `json:",omitzero"` // a round has failed, and is being repeated
+	// RetriesAllRounds says that every open round is being repeated, or waits for a trainer that keeps failing to start.
+	RetriesAllRounds bool `json:",omitzero"`
 }
 
 // Covers reports whether a client is in the range of IDs that this heartbeat describes.

@@ -34,9 +34,10 @@ type pool struct {
 	lostTraining atomic.Pointer[error] // what a script has answered to finish; Close returns it
 
 	mu                   sync.Mutex
-	stateChanged         *sync.Cond // signalled when a slot is freed, a process is ready, or the pool ends
-	sessions             []*session // one for each running process
-	isProcessSupervised  []bool     // by process number: superviseProcess is running
+	stateChanged         *sync.Cond   // signalled when a slot is freed, a process is ready, or the pool ends
+	sessions             []*session   // one for each running process
+	isProcessSupervised  []bool       // by process number: superviseProcess is running
+	failingStarts        map[int]bool // the processes that are being restarted for up to a minute
 	description          *problem.Description
 	medianRoundTime      time.Duration  // a running estimate; see updateMedianRoundTime
 	crashesByOp          map[string]int // by op: crashes before the first response to that op; -1 afterwards
@@ -144,6 +145,7 @@ func (p *pool) markReady(s *session) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s.ready = true
+	delete(p.failingStarts, s.number)
 	p.stateChanged.Broadcast()
 }
 

@@ -3,6 +3,7 @@ package trainer
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -38,6 +39,7 @@ func (p *pool) superviseProcess(number int) {
 		delay, shouldRetry := baseRestartDelay<<failures>>1, !cannotStart && exitErr.retryable && failures <= p.config.Retries
 		if !shouldRetry && p.config.BacksOff && hasTrained && failures > 0 && exitErr.mayPass() {
 			delay, shouldRetry = backoff.RecordFailure(time.Now())
+			p.markFailingStart(number)
 			p.warnOnce("restarts", "restarting the trainer for up to a minute, because %s", problem.Brief(exitErr.Error()))
 		}
 		if !shouldRetry {
@@ -51,9 +53,28 @@ func (p *pool) superviseProcess(number int) {
 	}
 }
 
+func (p *pool) markFailingStart(number int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.failingStarts == nil {
+		p.failingStarts = map[int]bool{}
+	}
+	p.failingStarts[number] = true
+}
+
+// IsRetryingStart reports whether a client's round has no process, because those that could train it keep failing to start.
+func (p *pool) IsRetryingStart(client int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.config.Isolate {
+		return p.failingStarts[client]
+	}
+	return len(p.failingStarts) > 0 && !slices.ContainsFunc(p.sessions, func(s *session) bool { return s.ready })
+}
+
 // runProcess runs one process from start to exit, and returns why it exited.
-func (p *pool) runProcess(number int) (*session, *Error) {
-	program, err := startProgram(&p.config, number, p.rankEnvironment(number))
+func (p *pool) runProcess(number int, previousStart string) (*session, *Error) {
+	program, err := startProgram(&p.config, number, append(p.rankEnvironment(number), "WEIR_PREVIOUS_START="+previousStart))
 	if err != nil {
 		return nil, &Error{What: "could not be run: " + err.Error()}
 	}

@@ -107,5 +107,5 @@ func (c *hostedClient[T]) addDelays(d *protocol.Delays, now time.Time) {
 	case c.isAwaitingModel():
 		d.DownloadSeconds = max(d.DownloadSeconds, int(now.Sub(r.startedAt).Seconds()))
 	}
-	d.IsRetrying = d.IsRetrying || !c.retrier.nextAttempt.IsZero()
+	d.IsRetrying = d.IsRetrying || c.retrier.isRetrying()
 }

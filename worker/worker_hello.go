@@ -88,6 +88,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 	for _, c := range w.clients {
 		c.addDelays(&hello.Delays, now)
 	}
+	hello.Delays.RetriesAllRounds = w.retriesAllRounds()
 	hello.Delays.TrainingSeconds = w.pool.disk.excludeStall(hello.Delays.TrainingSeconds)
 	for _, id := range w.excludedClients {
 		if hello.Covers(id) {

@@ -35,6 +35,8 @@ type roundRetrier struct {
 
 func (r *roundRetrier) recordSuccess() { *r = roundRetrier{hasSucceeded: true} }
 
+func (r *roundRetrier) isRetrying() bool { return !r.nextAttempt.IsZero() }
+
 // scheduleRetry sets the time of the next attempt, and reports whether there is one.
 func (r *roundRetrier) scheduleRetry(now time.Time) bool {
 	if !r.hasSucceeded {
@@ -54,6 +56,7 @@ func (w *worker[T]) retryRound(c *hostedClient[T], t *roundJob[T]) bool {
 		return false
 	}
 	w.trainerLog.Warn(fmt.Sprintf("client %d failed in round %d; retrying it for up to a minute", c.id, t.seq), zap.Error(failure))
+	w.heartbeats.expedite() // stop.time may be near
 	close(t.encodeInput)
 	c.round.cancel()
 	c.round.inPool = false
@@ -61,6 +64,27 @@ func (w *worker[T]) retryRound(c *hostedClient[T], t *roundJob[T]) bool {
 		w.models.release(t.previous)
 	}
 	return true
+}
+
+// restartingProblem is a problem whose processes are started again after an error.
+type restartingProblem interface {
+	IsRetryingStart(client int) bool
+}
+
+// retriesAllRounds returns protocol.Delays.RetriesAllRounds.
+func (w *worker[T]) retriesAllRounds() (hasRounds bool) {
+	trainers, canRestart := w.problem.(restartingProblem)
+	for _, c := range w.clients {
+		if c.round == nil {
+			continue
+		}
+		lacksTrainer := canRestart && trainers.IsRetryingStart(int(c.id))
+		if !c.retrier.isRetrying() && !lacksTrainer {
+			return false
+		}
+		hasRounds = true
+	}
+	return hasRounds
 }
 
 // evaluationRetrier repeats failed evaluations. Only the running task uses it.

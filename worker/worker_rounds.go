@@ -235,6 +235,9 @@ func (w *worker[T]) finishJob(t *roundJob[T]) error {
 	c.Made(t.update)
 	if !isVoid {
 		c.State = t.report.State
+		if c.retrier.isRetrying() {
+			w.heartbeats.expedite() // the run's clock may stand still
+		}
 		c.retrier.recordSuccess()
 	}
 	if t.report.IsLast {

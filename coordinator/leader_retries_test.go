@@ -1,0 +1,92 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weir/problem"
+	"weir/record"
+	"weir/worker"
+)
+
+// failingWards fails the rounds for which fails returns true, from version 3 on.
+type failingWards struct {
+	openWards
+	fails func(client int, sinceStart time.Duration) bool
+	start time.Time
+}
+
+func (p failingWards) Operator() problem.Operator[float32] { return p }
+
+func (p failingWards) Work(ctx context.Context, r problem.Round, x, delta []float32) (problem.Report, error) {
+	if r.Version >= 3 && p.fails(r.Client, time.Since(p.start)) {
+		return problem.Report{}, &problem.Failure{What: shortError, Err: errors.New(shortError)}
+	}
+	return p.openWards.Work(ctx, r, x, delta)
+}
+
+func runWithFailures(t *testing.T, policy string, fails func(client int, sinceStart time.Duration) bool) (s record.Summary) {
+	cfg := loadConfig(t, "problem: {kind: wards}\nclients: {count: 2, concurrency: 2}\nstop: {time: 20s}\n", "aggregate="+policy)
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, cfg, 1)
+		p := failingWards{openWards{wards{Dim: 64}, 2}, fails, time.Now()}
+		l.serve = func(ctx context.Context, c worker.Config) error {
+			c.Emulate = false
+			return worker.Serve[float32](ctx, c, p)
+		}
+		l.startNode("node-1")
+		l.startWorker("worker-1", 0)
+		l.startWorker("worker-2", 1)
+		l.all.Wait()
+		s = l.summary("node-1")
+	})
+	return s
+}
+
+// Workers retry for a minute, and stop.time is shorter. The run must end as it would without retries.
+func TestRetriesSpendNoTimeLimit(t *testing.T) {
+	all := func(int, time.Duration) bool { return true }
+	one := func(client int, _ time.Duration) bool { return client == 1 }
+	briefly := func(_ int, sinceStart time.Duration) bool { return sinceStart < 30*time.Second }
+	for _, c := range []struct {
+		name, policy string
+		fails        func(int, time.Duration) bool
+		stoppedBy    string
+		minVersions  uint64
+	}{
+		{"all fail in rounds", "{kind: fedavg}", all, "error", 3},
+		{"all fail asynchronously", "{kind: fedasync}", all, "error", 3},
+		{"all fail in timed windows", "{kind: fedfix, window: 1s}", all, "error", 3},
+		{"one fails, and all are awaited", "{kind: fedavg, wait_for_all: true}", one, "error", 3},
+		{"one fails in rounds", "{kind: fedavg}", one, "time", 100},
+		{"one fails in timed windows", "{kind: fedfix, window: 1s}", one, "time", 15},
+		{"all recover", "{kind: fedavg}", briefly, "time", 60},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if s := runWithFailures(t, c.policy, c.fails); s.StoppedBy != c.stoppedBy || s.Versions < c.minVersions {
+				t.Errorf("stopped by %s at version %d, want %s at %d or later", s.StoppedBy, s.Versions, c.stoppedBy, c.minVersions)
+			}
+		})
+	}
+}
+
+func TestARetryPauseIsBounded(t *testing.T) {
+	var p retryPause
+	for _, step := range []struct {
+		at                  time.Duration
+		isBlocked, isActive bool
+	}{
+		{time.Second, true, true},
+		{maxRetryPause, true, true},
+		{maxRetryPause + time.Second, true, false},
+		{time.Hour, false, false},
+		{2 * time.Hour, true, true},
+	} {
+		if p.update(step.isBlocked, step.at); p.isActive != step.isActive {
+			t.Errorf("at %v the pause is active: %v", step.at, p.isActive)
+		}
+	}
+}
