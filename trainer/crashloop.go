@@ -8,6 +8,8 @@ import (
 
 // A script without keep begins at its first step in every process. If it fails after its first
 // round, each new process delivers good rounds, so no limit on consecutive failures is ever reached.
+// But such a script may also resume from its own checkpoints, or exit on purpose. The run therefore ends
+// only on evidence that the processes make no progress, and otherwise gets a warning.
 
 // The numbers of consecutive processes whose failure ends the run.
 const (
@@ -25,6 +27,7 @@ const earlyEndMessage = "the script has ended before the run"
 type scriptProgress struct {
 	hasTrained     bool
 	startsOver     bool // see modelDescription
+	firstStep      int  // see response
 	steps          int  // of all its rounds
 	lastRoundSteps int
 	failure        *response // the error that it has reported, if any
@@ -34,6 +37,7 @@ func (p *scriptProgress) recordResponse(a *response) {
 	switch a.Op {
 	case "done":
 		p.steps, p.lastRoundSteps, p.hasTrained = p.steps+a.Steps, a.Steps, true
+		p.firstStep = a.FirstStep
 	case "failed":
 		p.failure = a
 	}
@@ -45,10 +49,14 @@ type crashLoop struct {
 	from, to int    // the failures lie in these steps, with to excluded
 	atStep   int    // consecutive failures at this place and step
 	atPlace  int    // consecutive failures at this place
+
+	firstStep   int // of the newest process
+	atFirstStep int // consecutive processes that have certainly begun at that step
 }
 
-// recordExit notes how a process has ended, and returns an error if it keeps ending in that way.
-func (l *crashLoop) recordExit(p scriptProgress, exitErr *Error, client int, isUnlimited bool) *Error {
+// recordExit notes how a process has ended. If its predecessors have ended alike, it returns either an error
+// that ends the run, or a warning.
+func (l *crashLoop) recordExit(p scriptProgress, exitErr *Error, client int, isUnlimited bool) (warning string, err *Error) {
 	cause, now, limit := exitErr, crashLoop{from: p.steps, to: p.steps + p.lastRoundSteps}, maxCrashesInOneRound
 	if a := p.failure; a != nil {
 		fields := strings.SplitN(a.Error, ": ", 3) // the message may have numbers that vary
@@ -57,28 +65,46 @@ func (l *crashLoop) recordExit(p scriptProgress, exitErr *Error, client int, isU
 	}
 	if !p.startsOver || p.steps == 0 || strings.Contains(cause.What, earlyEndMessage) {
 		*l = crashLoop{}
-		return nil
+		return "", nil
 	}
+	l.continueWith(now, p.firstStep)
+	var how string
+	switch {
+	case l.atStep >= limit:
+		how = fmt.Sprintf("%d times after %d steps", l.atStep, l.from)
+	case isUnlimited && l.place != "" && l.atPlace >= maxErrorsAtOneLine:
+		how, limit = fmt.Sprintf("%d times at one line", l.atPlace), maxErrorsAtOneLine
+	default:
+		return "", nil
+	}
+	// A run with a limit reaches it although its script starts over, so only an exception shows that the script is wrong.
+	hasRaised := p.failure != nil && !p.failure.IsExplainedInLog
+	if l.atFirstStep < limit || !isUnlimited && !hasRaised {
+		return fmt.Sprintf("the script of client %d has exited %s, and weir starts it again: "+
+			"unless it resumes from its own checkpoints, correct the error, or pass keep", client, how), nil
+	}
+	return "", &Error{
+		What: fmt.Sprintf("of client %d has failed %s, and starts over each time: correct the error, or pass keep so that it continues. It %s",
+			client, how, cause.What),
+		Details: cmp.Or(cause.Details, exitErr.Details), fatal: true, unsupported: true,
+	}
+}
+
+// continueWith makes now the newest failure, and counts what it shares with the earlier ones.
+func (l *crashLoop) continueWith(now crashLoop, firstStep int) {
 	if now.place == l.place {
 		now.atPlace = l.atPlace
 		if from, to := max(now.from, l.from), min(now.to, l.to); from < to {
 			now.from, now.to, now.atStep = from, to, l.atStep
 		}
 	}
-	now.atStep, now.atPlace = now.atStep+1, now.atPlace+1
-	*l = now
-	var how string
+	now.atStep, now.atPlace, now.firstStep = now.atStep+1, now.atPlace+1, firstStep
 	switch {
-	case l.atStep >= limit:
-		how = fmt.Sprintf("%d times after %d steps", l.atStep, l.from)
-	case isUnlimited && l.place != "" && l.atPlace >= maxErrorsAtOneLine:
-		how = fmt.Sprintf("%d times at one line", l.atPlace)
+	case firstStep < 0:
+	case firstStep == l.firstStep:
+		now.atFirstStep = l.atFirstStep + 1
 	default:
-		return nil
+		now.atFirstStep = 1
 	}
-	return &Error{
-		What: fmt.Sprintf("of client %d has failed %s, and starts over each time: correct the error, or pass keep so that it continues. It %s",
-			client, how, cause.What),
-		Details: cmp.Or(cause.Details, exitErr.Details), fatal: true, unsupported: true,
-	}
+	*l = now
 }

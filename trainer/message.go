@@ -60,6 +60,9 @@ type response struct {
 	reportedError
 	IsExplainedInLog bool `json:"see_log"` // the program has printed its error, and has no traceback
 
+	// FirstStep is the step from which a process with starts_over has continued by itself; negative if that may be any.
+	FirstStep int `json:"first_step"`
+
 	// With privacy.kind: sample, the steps that followed the plan, and the size of the data set.
 	NoisySteps int `json:"noisy_steps"`
 	Items      int `json:"items"`

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -22,15 +23,22 @@ func (p *pool) superviseProcess(number int) {
 	defer runtime.UnlockOSThread()
 	var loop crashLoop
 	var backoff retry.Backoff
+	previousStart := "" // of the last process that a successor may resume from
 	for failures, hasTrained := 0, false; ; {
-		s, exitErr := p.runProcess(number)
+		startedAt := time.Now()
+		s, exitErr := p.runProcess(number, previousStart)
 		if s != nil && s.hasFinalModel.Load() {
 			return
 		}
 		if s != nil && s.ready {
 			failures, backoff, hasTrained = 0, retry.Backoff{}, hasTrained || s.progress.hasTrained
-			if err := loop.recordExit(s.progress, exitErr, number, p.run.IsUnlimited); err != nil {
+			if s.progress.startsOver {
+				previousStart = strconv.FormatInt(startedAt.UnixNano(), 10)
+			}
+			if warning, err := loop.recordExit(s.progress, exitErr, number, p.run.IsUnlimited); err != nil {
 				p.shutDown(err)
+			} else if warning != "" {
+				p.warnOnce("repeated exits", "%s", warning)
 			}
 		} else {
 			failures++

@@ -22,6 +22,7 @@ from weir._protocol.launch import (
 from weir._protocol.notices import UnsupportedError, warn
 from weir._protocol.unread_keys import UnreadKeys
 from weir._protocol.wire import Wire
+from weir._script import resumption  # noqa: F401  it watches files from now on
 from weir._script.ending import Ending
 from weir._script.evaluation import Evaluator
 from weir._script.exits import ExitHandler

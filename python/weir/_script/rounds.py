@@ -19,6 +19,7 @@ from weir._script.optimizers import Optimizers, Schedule
 from weir._script.overlap import Overlap
 from weir._script.progress import Progress
 from weir._script.requests import Requests
+from weir._script.resumption import find_first_step
 from weir._script.shared_files import SavedFiles
 from weir._script.training_state import Kept, record_first_round
 from weir._torch.opacus_noise import NoiseGuard
@@ -75,6 +76,7 @@ class Rounds:
         self._work: dict[str, Any] = {}  # the message that began the round
         self._is_repeating_overlap = False  # that message waits for the overlapped steps
         self._steps_at_last_call: int | None = None  # of `end_iteration`
+        self._first_step: int | None = None  # known when the first step begins
         self._early_copies = EarlyCopies(self._module) if options.has_start else None
         # The ranks of one job may save the same file.
         watches_files = options.has_other_clients and self._ranks.count == 1
@@ -144,6 +146,8 @@ class Rounds:
         """Runs before each step. An iteration's other optimisers stand where the counted one is."""
         if is_counted:
             self.progress.step = self._optimizers.steps
+        if self._first_step is None:
+            self._first_step = find_first_step(self._options.optimizers)
         if self._early_copies is not None:
             self._early_copies.check()
             self._early_copies = None
@@ -211,6 +215,8 @@ class Rounds:
             self._saved_files.check()
         loss, samples = self._ranks.average_loss(*self._report.losses.summarize())
         more: dict[str, Any] = {"last": True} if self.has_finished else {}
+        if self._first_step and self._kept is None:
+            more["first_step"] = self._first_step
         if self._options.count_samples:
             more["own"] = self._evaluator.weight = stated_size(self._options.count_samples())
         if self._overlap is not None and not self._is_cancelled():
