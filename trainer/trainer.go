@@ -42,6 +42,9 @@ type RunInfo struct {
 	// IsUnlimited is that of problem.Run.
 	IsUnlimited bool `json:"unlimited,omitempty"`
 
+	// DecidingMetrics are those that checkpoint.best and stop.target name.
+	DecidingMetrics []string `json:"deciding_metrics,omitempty"`
+
 	// StepBudget is stop.steps, or 0.
 	StepBudget uint64 `json:"budget,omitzero"`
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"weir/internal/json"
@@ -108,6 +109,7 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 	run.MayOverlap = r.Local.HasAutoOverlap
 	run.PrivateSGD, run.ChangedLocalKeys, run.NeedsESS = r.PrivateSGD, r.ChangedLocalKeys, r.NeedsESS
 	run.IsUnlimited, run.StepBudget = r.IsUnlimited, r.StepBudget
+	run.DecidingMetrics = strings.Fields(r.Best + " " + r.Target)
 	if !semantics.Has(r.Rules.Number(), semantics.FloatArgs) {
 		run.Args = c.Args
 	}

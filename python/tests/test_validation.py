@@ -146,6 +146,33 @@ def test_transformers(tmp_path, has_names):
     assert trainer.calls > 0
 
 
+@pytest.mark.parametrize("needed", [["loss"], ["loss", "val_loss"]])
+def test_a_scripts_own_log_runs_only_for_a_metric_that_is_needed(tmp_path, needed):
+    transformers = pytest.importorskip("transformers")
+    calls = []
+
+    class Model(torch.nn.Linear):
+        def forward(self, x, labels):
+            return {"loss": super().forward(x).sum() * 0 + 2}
+
+    class OfALibrary(transformers.Trainer):
+        def log(self, logs, *args):
+            super().log(logs | {"eval_entropy": 3.0}, *args)
+
+    class Own(OfALibrary):
+        def log(self, logs, *args):
+            calls.append(dict(logs))
+            logs["val_loss"] = logs.pop("eval_loss")
+            super().log(logs, *args)
+
+    OfALibrary.log.__module__ = "trl.trainer"
+    arguments = transformers.TrainingArguments(tmp_path, report_to=[], use_cpu=True)
+    trainer = Own(Model(2, 1), arguments, eval_dataset=[{"x": ROWS[0], "labels": 0}])
+    metrics, _ = validation.validate_transformers(trainer, Ranks(), runs_log=True, needed=needed)
+    assert metrics == {"entropy": 3} | dict.fromkeys(needed, 2)
+    assert len(calls) == len(needed) - 1
+
+
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("rank", [0, 1])
 def test_a_hook_that_saves_keeps_its_records(tmp_path, rank):

@@ -124,9 +124,10 @@ class Callback(transformers.TrainerCallback):
         has_data = trainer.eval_dataset is not None
         runs_log = self._run._rules in semantics.LOGGED_METRICS
         has_evaluator = runs_log and getattr(trainer, "evaluator", None) is not None
+        needed = [*self._run._deciding_metrics, *(options.get("metrics") or ())]
         run_validation = choose_validation(
             self._run,
-            partial(validation.validate_transformers, runs_log=runs_log),
+            partial(validation.validate_transformers, runs_log=runs_log, needed=needed),
             validation040.validate_transformers,
         )
         validate = partial(run_validation, trainer) if has_data or has_evaluator else None

@@ -108,6 +108,7 @@ class Joined:
         self.local = self._local = message.get("local") or {}
         self._rules = semantics.read_rules(message)
         self._is_unlimited = bool(message.get("unlimited"))
+        self._deciding_metrics: list[str] = message.get("deciding_metrics") or []
         self._budget = read_budget(message)
         self._follows_budget = False
         self._start_tensors = message.get("start")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import traceback
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -10,6 +9,7 @@ from typing import Any
 from weir._protocol import semantics
 from weir._protocol.notices import warn
 from weir._script import stages, stages040
+from weir._script.validation import name_metric
 from weir.joined import Joined
 
 Validation = Callable[[], tuple[Mapping[str, Any], int]]
@@ -61,7 +61,7 @@ def add_default_evaluation(
             warn(f"evaluate: the trainer's validation has failed ({error!r}): pass evaluate")
             return {}, 0
         numbers = {
-            re.sub(r"[^A-Za-z0-9_]", "_", name)[:64]: float(value)
+            name_metric(name): float(value)
             for name, value in metrics.items()
             if hasattr(value, "__float__") and getattr(value, "ndim", 0) == 0
         }

@@ -5,8 +5,9 @@ from __future__ import annotations
 import copy
 import importlib
 import re
+import sys
 from collections import ChainMap
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
@@ -19,6 +20,8 @@ from weir._torch.ranks import Ranks
 LIGHTNING_PACKAGES = ("lightning.pytorch", "pytorch_lightning")
 """The two names of one library. Each refuses the other's classes."""
 
+# These count as libraries also in an editable installation.
+_TRAINER_LIBRARIES = ("transformers", "trl", "sentence_transformers")
 _COST_METRIC = re.compile(r"(_time|(^|_)(runtime|(samples|steps)_per_second)|_mem_\w+_delta)$")
 # `log` adds these, which describe the client's training, and not the model.
 _PROGRESS_COUNTERS = ("epoch", "num_input_tokens_seen", "eval_num_tokens")
@@ -41,22 +44,35 @@ def _undo_unless_saved(ranks: Ranks | None, *roots: Any) -> Iterator[ExitStack]:
 
 
 def validate_transformers(
-    trainer: Any, ranks: Ranks | None = None, *, runs_log: bool = False
+    trainer: Any,
+    ranks: Ranks | None = None,
+    *,
+    runs_log: bool = False,
+    needed: Collection[str] = (),
 ) -> tuple[dict[str, Any], int]:
     """Returns the metrics of `trainer.evaluate()` without their prefix, and the number of samples.
 
     Args:
         trainer: The `transformers.Trainer`. It logs nothing, and calls none of its callbacks.
         ranks: The client's ranks. Without them all attributes are restored, as in 0.5.0.
-        runs_log: Whether the trainer's method `log` runs, in which TRL adds its metrics.
+        runs_log: Whether a library's method `log` runs, in which TRL adds its metrics.
+        needed: The metrics that the script declares, or that the config names.
 
     """
     run_loop, samples = trainer.evaluation_loop, 0
+    own_log, library_log = trainer.log, _find_library_log(trainer)
     logged: dict[str, Any] = {}
+    calls_of_log: list[tuple[dict[str, Any], Any, Any]] = []
 
     def skip_callbacks(*_: Any, logs: dict[str, Any] | None = None, **__: Any) -> Any:
         logged.update({name: x for name, x in (logs or {}).items() if name.startswith("eval_")})
         return trainer.control
+
+    def log_copy(logs: dict[str, Any], *args: Any, **named: Any) -> None:
+        if library_log is not None:
+            library_log(trainer, edited := dict(logs), *args, **named)
+            logged.update(edited)
+        calls_of_log.append((dict(logs), args, named))
 
     def run_counted_loop(*args: Any, **named: Any) -> Any:
         nonlocal samples
@@ -69,17 +85,48 @@ def validate_transformers(
         undo_changes(trainer.state, trainer.control, trainer.args),
         _undo_unless_saved(ranks, *own) as undo,
         replace_attributes(trainer, evaluation_loop=run_counted_loop),
-        replace_attributes(trainer, log=trainer.log if runs_log else _do_nothing),
+        replace_attributes(trainer, log=log_copy if runs_log else _do_nothing),
         replace_attributes(trainer.callback_handler, call_event=skip_callbacks),
     ):
         undo.callback(vars(trainer).update, _list_scalars(trainer))
         measured = trainer.evaluate() or {}
+        # The script's own log may write files or change globals, which cannot be undone. It runs
+        # only for a metric that the user has asked for, and that nothing else has measured.
+        if set(needed) - {name_metric(name.removeprefix("eval_")) for name in logged | measured}:
+            for logs, args, named in calls_of_log:
+                own_log(logs, *args, **named)
+                logged.update(logs)
     metrics = {
         name.removeprefix("eval_"): value
         for name, value in (logged | measured).items()
         if not _COST_METRIC.search(name) and not (runs_log and name in _PROGRESS_COUNTERS)
     }
     return metrics, samples or int(bool(metrics))  # a subclass may have a loop of its own
+
+
+def _find_library_log(trainer: Any) -> Any:
+    """Returns the trainer's most derived function `log` that is not the script's own, or None."""
+    own_package = (getattr(sys.modules["__main__"], "__package__", None) or "").partition(".")[0]
+    for base in type(trainer).__mro__:
+        log = vars(base).get("log")
+        package = (getattr(log, "__module__", None) or "").partition(".")[0]
+        path = getattr(sys.modules.get(package), "__file__", None) or ""
+        is_installed = "site-packages" in path or "dist-packages" in path
+        if package in _TRAINER_LIBRARIES or (
+            is_installed and package not in ("__main__", own_package)
+        ):
+            return log
+    return None
+
+
+def name_metric(name: str) -> str:
+    """Returns a library's name of a metric as the run's record has it.
+
+    Args:
+        name: The name, without a prefix such as `eval_`.
+
+    """
+    return re.sub(r"[^A-Za-z0-9_]", "_", name)[:64]
 
 
 def _list_scalars(owner: Any) -> dict[str, Any]:
