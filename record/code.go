@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,6 +35,8 @@ type Revision struct {
 	AfterVersion uint64             `json:"after_version"`
 	Digest       string             `json:"digest"` // of all Sources
 	Sources      sourcecode.Digests `json:"sources"`
+	// Unloaded has the folder's other modules, if the programs have chosen some as they ran. It is no part of Digest.
+	Unloaded sourcecode.Digests `json:"unloaded,omitempty"`
 	// Values is a digest of the variables that the functions of weir.simulate read. One of them may be
 	// the seed, so it is no part of Digest.
 	Values string `json:"values,omitempty"`
@@ -65,6 +68,16 @@ func ListPrograms(c config.Config) (all sourcecode.Programs) {
 func (c Code) Includes(other Code) bool {
 	return c.Identity() == other.Identity() || len(c.Revisions) == 1 && len(other.Revisions) == 1 &&
 		len(other.Newest().Sources) > 0 && c.Newest().Sources.Includes(other.Newest().Sources)
+}
+
+// CouldLoad reports whether the folder of c's run had all of other's code, although the run loaded other modules of it.
+func (c Code) CouldLoad(other Code) bool {
+	if len(c.Revisions) != 1 || len(other.Revisions) != 1 || len(c.Newest().Unloaded) == 0 {
+		return false
+	}
+	folder := maps.Clone(c.Newest().Unloaded)
+	maps.Copy(folder, c.Newest().Sources)
+	return folder.Includes(other.Newest().Sources)
 }
 
 // Identity returns a text that is equal for runs of the same code, or "" if the code is unknown. For a

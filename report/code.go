@@ -33,6 +33,7 @@ func identifyCodes(runs []loadedRun, configs []string) []string {
 			code := runs[first].Code.Identity()
 			byCode[code] = append(byCode[code], i)
 		}
+		mergeCodesOfOneFolder(runs, byCode)
 		if len(byCode) == 2 && byCode[""] != nil { // seeds were added to the runs of an earlier release
 			continue
 		}
@@ -50,6 +51,32 @@ func identifyCodes(runs []loadedRun, configs []string) []string {
 		}
 	}
 	return codes
+}
+
+// mergeCodesOfOneFolder merges the runs whose seeds have loaded different modules of one folder, such as the folds of
+// a data set. If a seed repeats, something else has chosen the modules, and the runs stay apart.
+func mergeCodesOfOneFolder(runs []loadedRun, byCode map[string][]int) {
+	codes := slices.Sorted(maps.Keys(byCode))
+	for i, code := range codes {
+		for _, earlier := range codes[:i] {
+			if canPool(runs, byCode[earlier], byCode[code]) {
+				byCode[earlier] = append(byCode[earlier], byCode[code]...)
+				delete(byCode, code)
+			}
+		}
+	}
+}
+
+func canPool(runs []loadedRun, first, second []int) bool {
+	for _, i := range first {
+		for _, k := range second {
+			a, b := &runs[i], &runs[k]
+			if a.Summary.Seed == b.Summary.Seed || !a.Code.CouldLoad(b.Code) && !b.Code.CouldLoad(a.Code) {
+				return false
+			}
+		}
+	}
+	return len(first) > 0 && len(second) > 0
 }
 
 // abbreviateCode returns a short name for a run's code, or "" if the code is unknown.

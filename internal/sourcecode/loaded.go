@@ -29,21 +29,27 @@ func ReadModuleList(path string) []string {
 	return slices.Compact(slices.Sorted(strings.FieldsFuncSeq(string(text), func(r rune) bool { return r == '\n' })))
 }
 
-// addLoaded adds the project's own modules among paths. It reports whether paths are those of this
-// program: another language, or an earlier Python package, reports nothing.
-func (s *search) addLoaded(paths []string) (hasReported bool) {
+// incompleteListMark is the line by which a program says that other processes may have loaded further modules.
+const incompleteListMark = "*"
+
+// addLoaded adds the project's own modules among paths. It reports whether those are certainly all that this
+// program has loaded: another language, or an earlier Python package, reports nothing.
+func (s *search) addLoaded(paths []string) (isComplete bool) {
 	var own []string
 	for _, path := range paths {
 		if path = s.locateInRoots(path); path != "" {
-			own, hasReported = append(own, path), hasReported || s.digests[path] != ""
+			own = append(own, path)
 		}
+	}
+	if !slices.ContainsFunc(own, func(path string) bool { return s.digests[path] != "" }) {
+		return false
 	}
 	for _, path := range own {
-		if hasReported {
-			s.addFile(path)
-		}
+		s.addFile(path)
 	}
-	return hasReported
+	// Such a file, as a script that prepares the data, may have run in a process that reports nothing.
+	hasUnreportedImporter := slices.ContainsFunc(s.importersByName, func(path string) bool { return !slices.Contains(own, path) })
+	return !hasUnreportedImporter && !s.mayHideModules && !s.findsModules && !slices.Contains(paths, incompleteListMark)
 }
 
 // locateInRoots returns the path by which the search knows a module, or "" if it is not the project's own.

@@ -15,11 +15,18 @@ var (
 	commentPattern = regexp.MustCompile(`(?m)#.*$`)
 	importPattern  = regexp.MustCompile(`(?m)(?:^|[;:])[ \t]*(?:from[ \t]+([\pL\w.]+)[ \t]+)?import[ \t]*(\([^)]*\)|[ \t][^;\n]+)`)
 	// The next two match the calls whose modules are known only when the program runs.
-	importByNamePattern = regexp.MustCompile(`\b(import_module|__import__|instantiate)\(`)
-	runByPathPattern    = regexp.MustCompile(`\b(spec_from_file_location|run_path|run_module)\(`)
-	componentPattern    = regexp.MustCompile(`(?m)^\s*(?:client|server)app\s*=\s*["']([\pL\w.]+):`)
-	searchPathPattern   = regexp.MustCompile(`sys\.path\b.*`)
-	stringPattern       = regexp.MustCompile(`["']([^"']*)["']`)
+	importByNamePattern = regexp.MustCompile(`\b(import_module|__import__)\b|\binstantiate\(`)
+	runByPathPattern    = regexp.MustCompile(`\b(spec_from_file_location|run_path|run_module|exec_module|load_module)\(`)
+	// hidesModulesPattern matches what can keep a module out of the list that a program reports.
+	hidesModulesPattern = regexp.MustCompile(`\b(multiprocessing|subprocess|concurrent\.futures|joblib|sys\.modules)\b|\bexec\(`)
+	// The next three match a search for modules, which finds a new file too.
+	findModulesPattern   = regexp.MustCompile(`\b(iter_modules|walk_packages)\(`)
+	listFolderPattern    = regexp.MustCompile(`\b(listdir|scandir|iterdir|walk|[ir]?glob)\(`)
+	moduleFilePattern    = regexp.MustCompile(`\.py["']|__path__`)
+	literalImportPattern = regexp.MustCompile(`\b(?:import_module|__import__)\(\s*["']([\pL\w.]+)["']`)
+	componentPattern     = regexp.MustCompile(`(?m)^\s*(?:client|server)app\s*=\s*["']([\pL\w.]+):`)
+	searchPathPattern    = regexp.MustCompile(`sys\.path\b.*`)
+	stringPattern        = regexp.MustCompile(`["']([^"']*)["']`)
 )
 
 // listImports returns the modules that Python source may import. A name after "from x import" may be
@@ -37,11 +44,15 @@ func listImports(source string) (modules []string) {
 			}
 		}
 	}
+	for _, m := range literalImportPattern.FindAllStringSubmatch(source, -1) {
+		modules = append(modules, m[1])
+	}
 	return modules
 }
 
-// addImports adds the modules that the source of a file in dir imports.
-func (s *search) addImports(dir, source string) {
+// addImports adds the modules that the source of a file imports.
+func (s *search) addImports(path, source string) {
+	dir := filepath.Dir(path)
 	for _, line := range searchPathPattern.FindAllString(source, maxRoots) {
 		var parts []string
 		for _, m := range stringPattern.FindAllStringSubmatch(line, -1) {
@@ -59,8 +70,13 @@ func (s *search) addImports(dir, source string) {
 		}
 		s.addModule(roots, name)
 	}
-	s.importsByName = s.importsByName || importByNamePattern.MatchString(source)
+	if importByNamePattern.MatchString(source) {
+		s.importsByName, s.importersByName = true, append(s.importersByName, path)
+	}
 	s.runsByPath = s.runsByPath || runByPathPattern.MatchString(source)
+	s.mayHideModules = s.mayHideModules || hidesModulesPattern.MatchString(source)
+	listsModuleFiles := listFolderPattern.MatchString(source) && (moduleFilePattern.MatchString(source) || filepath.Base(path) == "__init__.py")
+	s.findsModules = s.findsModules || listsModuleFiles || findModulesPattern.MatchString(source)
 }
 
 // addFlowerApp adds the settings of a Flower app, and the modules that they name.

@@ -81,30 +81,50 @@ func (ps Programs) HashAll() Digests {
 	})
 }
 
-// HashLoaded is HashAll for programs that have run, and have reported the paths of their modules.
+// HashLoaded is HashAll for programs that have run, and have reported the paths of their modules. It leaves out only
+// files that certainly played no part: a needless repetition of a run costs time, but a wrong reuse gives a wrong table.
 func (ps Programs) HashLoaded(paths []string) Digests {
 	return ps.hash(func(s *search) {
-		if hasReported := s.addLoaded(paths); s.importsByName && !hasReported || s.runsByPath {
+		if isComplete := s.addLoaded(paths); s.importsByName && !isComplete || s.runsByPath {
 			s.addAllModules()
 		}
 	})
 }
 
-// HashAgain returns the present digests of the files that a run has recorded, and of all that its commands
-// certainly use. Other files, such as a new script beside them, are no part of that run.
-func (ps Programs) HashAgain(recorded Digests) Digests {
-	all, certain := ps.HashAll(), ps.hash(func(*search) {})
-	maps.DeleteFunc(all, func(name, _ string) bool { return recorded[name] == "" && certain[name] == "" })
-	for name := range recorded {
-		for _, p := range ps {
-			if path := filepath.Join(p.Folder, name); all[name] == "" && filepath.Ext(name) == ".py" && isRegular(path) {
-				if _, digest, err := readAndHash(path); err == nil {
-					all[name] = digest
-				}
-			}
-		}
+// HashUnloaded returns the other modules in the programs' folders, if the programs have chosen some of loaded as they
+// ran. Another seed may choose others from the same code.
+func (ps Programs) HashUnloaded(loaded Digests) Digests {
+	all, named := ps.hash((*search).addAllModules), ps.hash(func(*search) {})
+	hasChosen := false
+	for name := range loaded {
+		hasChosen = hasChosen || all[name] != "" && named[name] == ""
+		delete(all, name)
+	}
+	if !hasChosen {
+		return nil
 	}
 	return all
+}
+
+// HashAgain returns the present digests of the files that a run has recorded, and of all that its commands
+// would use now. Other files, such as a new script beside them, are no part of that run.
+func (ps Programs) HashAgain(recorded Digests) Digests {
+	all, used := ps.HashAll(), ps.hash(func(s *search) {
+		for _, name := range slices.Sorted(maps.Keys(recorded)) { // a module that was loaded by name may import a new one
+			if filepath.Ext(name) == ".py" {
+				s.addFile(s.resolve(name))
+			}
+		}
+		if s.findsModules && (s.importsByName || s.runsByPath) {
+			s.addAllModules()
+		}
+	})
+	for name := range recorded {
+		if digest := all[name]; digest != "" {
+			used[name] = digest
+		}
+	}
+	return used
 }
 
 // hash returns the files that the text of the programs refers to, and those that complete adds.
@@ -136,6 +156,9 @@ type search struct {
 	digests Digests  // by absolute path
 	// importsByName says that only the running program knows its modules. With runsByPath, not even Python keeps a list.
 	importsByName, runsByPath bool
+	importersByName           []string // the files that import by name
+	mayHideModules            bool     // as by loading them in another process
+	findsModules              bool     // the program looks for modules in a folder
 }
 
 // addCommand adds the files that a command names, and the modules that their import statements name.
@@ -190,7 +213,7 @@ func (s *search) addFile(path string) {
 	firstLine, _, _ := strings.Cut(head, "\n")
 	switch extension, isScript := filepath.Ext(path), strings.HasPrefix(head, "#!"); {
 	case extension == ".py" || isScript && strings.Contains(firstLine, "python"):
-		s.addImports(filepath.Dir(path), head)
+		s.addImports(path, head)
 	case extension == ".sh" || extension == ".bash" || isScript:
 		s.addWords(splitShellWords(head))
 	}

@@ -99,3 +99,41 @@ func FuzzListImports(f *testing.F) {
 		}
 	})
 }
+
+// A run has loaded train.py and parts/a.py. Each case says which later changes of the folder outdate that run.
+func TestOnlyAFileThatCertainlyPlayedNoPartIsLeftOut(t *testing.T) {
+	t.Setenv("PYTHONPATH", "")
+	const byName = "import_module(name)\n"
+	for _, c := range []struct{ name, source, command, mark, want string }{
+		{"one process", byName, "python train.py", "", ""},
+		{"a child process", byName, "python train.py", incompleteListMark, "parts/b.py"},
+		{"a child before the import of weir", byName + "import multiprocessing", "python train.py", "", "parts/b.py"},
+		{"a module that is forgotten", byName + "del sys.modules[name]", "python train.py", "", "parts/b.py"},
+		{"a script that runs first", "", "python prepare.py && python train.py", "", "parts/b.py"},
+		{"a child, and no import by name", "import multiprocessing", "python train.py", incompleteListMark, ""},
+		{"an optional module", `import_module("parts.new")`, "python train.py", "", "parts/new.py"},
+		{"a search by pkgutil", byName + "iter_modules(path)", "python train.py", "", "parts/b.py parts/new.py"},
+		{"a search by pattern", byName + `glob("*.py")`, "python train.py", "", "parts/b.py parts/new.py"},
+		{"a search for data", byName + `glob("*.npz")`, "python train.py", "", ""},
+	} {
+		dir := t.TempDir()
+		write := func(name, text string) {
+			if err := errors.Join(os.MkdirAll(filepath.Join(dir, "parts"), 0o700), os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for name, text := range map[string]string{"train.py": c.source, "prepare.py": byName, "parts/a.py": "", "parts/b.py": ""} {
+			write(name, text)
+		}
+		p := Programs{{[]string{"sh", "-c", c.command}, dir}}
+		recorded := p.HashLoaded([]string{c.mark, filepath.Join(dir, "train.py"), filepath.Join(dir, "parts/a.py")})
+		if changed := p.HashAgain(recorded).ListChanged(recorded); len(changed) > 0 {
+			t.Errorf("%s: %v have changed without an edit", c.name, changed)
+		}
+		write("parts/b.py", "edited = True")
+		write("parts/new.py", "")
+		if got := strings.Join(p.HashAgain(recorded).ListChanged(recorded), " "); got != c.want {
+			t.Errorf("%s: %q have changed, want %q", c.name, got, c.want)
+		}
+	}
+}

@@ -51,10 +51,11 @@ func (m ModuleList) AmendCode(dir string, isResumed bool) error {
 			loaded[name] = digest
 		}
 	}
-	if maps.Equal(loaded, newest.Sources) {
+	unloaded := m.programs.HashUnloaded(loaded)
+	if maps.Equal(loaded, newest.Sources) && len(unloaded) == 0 {
 		return nil
 	}
-	newest.Sources, newest.Digest = loaded, loaded.Sum()
+	newest.Sources, newest.Unloaded, newest.Digest = loaded, unloaded, loaded.Sum()
 	return code.Write(dir)
 }
 

@@ -8,6 +8,21 @@ import sys
 
 _LIBRARY_FOLDER = os.path.dirname(os.__file__) + os.sep
 _FOREIGN = ("weir", "sitecustomize", "usercustomize")  # no project's own, wherever they lie
+_INCOMPLETE_MARK = "*"
+_HAS_SEVERAL_RANKS = os.environ.get("WORLD_SIZE", "1") != "1"
+
+
+def _count_child_page_faults() -> int:
+    """Returns a number that grows with every child that has ended, however short its life."""
+    if sys.platform == "win32":
+        return 0
+    import resource
+
+    return resource.getrusage(resource.RUSAGE_CHILDREN).ru_minflt
+
+
+# A shell that has become this process, such as pyenv's, has had children that ran none of its code.
+_child_page_faults_at_start = _count_child_page_faults()
 
 
 class ModuleList:
@@ -21,16 +36,36 @@ class ModuleList:
 
     def append_new(self) -> None:
         """Appends the paths of the modules that were loaded since the last call."""
-        if not self._path or len(sys.modules) == self._count:
+        if not self._path:
             return
-        modules = sys.modules.copy()
-        self._count = len(modules)
-        paths = {_find_path(m) for name, m in modules.items() if name.split(".")[0] not in _FOREIGN}
+        paths = set()
+        if _INCOMPLETE_MARK not in self._reported and _has_other_processes():
+            paths.add(_INCOMPLETE_MARK)
+        if len(sys.modules) != self._count:
+            modules = sys.modules.copy()
+            self._count = len(modules)
+            paths |= {_find_path(m) for n, m in modules.items() if n.split(".")[0] not in _FOREIGN}
         new = paths - self._reported - {""}
+        if not new:
+            return
         self._reported |= new
         # A sandbox may hide the file. weir then counts every module that the program could load.
         with contextlib.suppress(OSError), open(self._path, "ab", buffering=0) as file:
             file.write(b"".join(os.fsencode(path) + b"\n" for path in new))
+
+
+def _has_other_processes() -> bool:
+    """Returns whether the program has, or has had, a process whose modules this one cannot see."""
+    if _count_child_page_faults() > _child_page_faults_at_start or _HAS_SEVERAL_RANKS:
+        return True
+    if not hasattr(os, "waitid"):  # macOS has it only from Python 3.13 on
+        processes = sys.modules.get("multiprocessing")
+        return processes is not None and bool(processes.active_children())
+    try:
+        os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)  # it reaps no child
+    except ChildProcessError:
+        return False
+    return True
 
 
 def _find_path(module: object) -> str:
