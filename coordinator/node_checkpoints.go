@@ -18,6 +18,7 @@ import (
 type modelCheckpointer[T vec.Float] struct {
 	nextBestModelCandidates, laterBestModelCandidates []*ledger.Version[T] // retained with Model.Hold
 	bestVersionPlusOne                                uint64               // 1 + the best version saved in the record; 0 if there is none
+	earlierBestCount                                  int                  // how many of replica.Membership.EarlierBests are saved, or asked for
 	copier                                            *modelCopier
 }
 
@@ -46,6 +47,9 @@ func (k *modelCheckpointer[T]) reset(rec *record.Run, s *replica.State[T], setti
 
 // saveBest makes the record's best model that of the state, or asks the other nodes for it.
 func (k *modelCheckpointer[T]) saveBest(rec *record.Run, s *replica.State[T], versions versionStore[T]) (err error) {
+	if err := k.saveEarlierBests(rec, s.Journal.Membership.EarlierBests); err != nil {
+		return err
+	}
 	best, ok := s.Best()
 	if !ok || k.bestVersionPlusOne == best.Version+1 {
 		return nil
@@ -68,6 +72,21 @@ func (k *modelCheckpointer[T]) saveBest(rec *record.Run, s *replica.State[T], ve
 		}
 	}
 	return rec.Keep(s.Saved(x), best)
+}
+
+// saveEarlierBests keeps the models that were the best on other data, or asks the other nodes for them.
+func (k *modelCheckpointer[T]) saveEarlierBests(rec *record.Run, versions []uint64) error {
+	for _, version := range versions[k.earlierBestCount:] {
+		if err := rec.CopyBest(version); err != nil {
+			return err
+		}
+		m := record.SavedModel{Version: version}
+		if _, err := os.Stat(m.Path(rec.Dir)); err != nil {
+			k.copier.requireLocked(m)
+		}
+	}
+	k.earlierBestCount = len(versions)
+	return nil
 }
 
 // saveCheckpoints saves the checkpoints that an applied entry makes due. The argument keepBest says

@@ -122,13 +122,21 @@ func (s *swarmLab) checkValues(r *record.Loaded) error {
 	return nil
 }
 
-// checkBestIsComplete checks that all clients have evaluated the best model.
+// checkBestIsComplete checks that all clients have evaluated the best model. The exceptions need a warning: a run without any
+// complete evaluation of a trained model, and one whose clients measure alike, which those with marks never do.
 func (s *swarmLab) checkBestIsComplete(summary *record.Summary, files map[string]string) error {
 	best := summary.BestModel
 	if best == nil || s.cfg.Evaluate.By != "clients" || s.cfg.Clients.Maximum > 0 || s.hasRetired {
 		return nil
 	}
-	if rows := strings.Count(files["clients.csv"], "\n"+strconv.FormatUint(best.Version, 10)+","); rows != s.cfg.Clients.Count {
+	countRows := func(version uint64) int { return strings.Count(files["clients.csv"], "\n"+strconv.FormatUint(version, 10)+",") }
+	hasComplete, warnings := false, strings.Join(summary.Warnings, "\n")
+	for version := range summary.Versions {
+		hasComplete = hasComplete || countRows(version+1) == s.cfg.Clients.Count
+	}
+	isProvisional := !hasComplete && strings.Contains(warnings, "the best model is that of the other sites' data")
+	isShared := best.Metric != markMetric && strings.Contains(warnings, "evaluations lack some clients")
+	if rows := countRows(best.Version); rows != s.cfg.Clients.Count && !isProvisional && !isShared {
 		return fmt.Errorf("values: only %d clients have evaluated the best model, version %d", rows, best.Version)
 	}
 	return nil

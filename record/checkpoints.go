@@ -3,7 +3,9 @@ package record
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -46,6 +48,28 @@ func (r *Run) Keep(m Model, k Kept) error {
 	}
 	if err != nil {
 		return fmt.Errorf("saving the model of version %d: %w", k.Version, err)
+	}
+	return nil
+}
+
+// CopyBest also saves the best model as the checkpoint of its version, if that is the given one, so that
+// it outlives the next best model.
+func (r *Run) CopyBest(version uint64) error {
+	path := SavedModel{Version: version}.Path(r.Dir)
+	if _, err := os.Stat(path); err == nil {
+		return nil
+	}
+	best, err := SavedModel{Version: version, IsBest: true}.Open(r.Dir)
+	if err != nil {
+		return nil //nolint:nilerr // this record has another best model, or none
+	}
+	defer best.Close() //nolint:errcheck // it was only read
+	err = atomicfile.Write(path, func(w io.Writer) error {
+		_, err := io.Copy(w, io.NewSectionReader(best, 0, math.MaxInt64))
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("saving the model of version %d: %w", version, err)
 	}
 	return nil
 }

@@ -113,9 +113,13 @@ func (r *Run[T]) listAbsenceWarnings() (warnings []string) {
 		warnings = append(warnings, "a script that was absent at the end may have saved its own weights in place of the final model: "+
 			formatClientsAtSites(away, r.listSites(away, nil)))
 	}
-	if partial := a.Evaluations - a.FullEvaluations; partial > 0 && r.Journal.Coverage.Partial == 0 { // otherwise that has a warning
+	partial := r.Journal.Coverage.Counted
+	if r.Journal.Coverage.Partial == 0 { // otherwise those have a warning of their own
+		partial = max(partial, a.Evaluations-a.FullEvaluations)
+	}
+	if partial > 0 {
 		warnings = append(warnings, fmt.Sprintf("%d of %d evaluations lack some clients, so the best and final metrics may not hold "+
-			"for all data; clients.csv lists the clients of each", partial, a.Evaluations))
+			"for all data; clients.csv lists the clients of each", partial, max(a.Evaluations, r.Journal.Coverage.Total)))
 	}
 	if a.Flushes > 0 {
 		warnings = append(warnings, fmt.Sprintf("%d of %d versions have fewer updates than aggregate.size, because clients were retired or excluded",

@@ -27,7 +27,7 @@ func TestDiverged(t *testing.T) {
 	} {
 		j := NewJournal(nil, config.Default())
 		for i, loss := range c.losses {
-			if err := j.recordEvaluation(uint64(i), problem.Metrics{{Name: "loss", Value: loss}}, nil, nil, false); err != nil {
+			if err := j.recordEvaluation(uint64(i), problem.Metrics{{Name: "loss", Value: loss}}, nil, decidesAll, false); err != nil {
 				t.Fatal(err)
 			}
 		}

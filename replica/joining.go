@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"weir/internal/semantics"
+	"weir/internal/words"
 	"weir/ledger"
+	"weir/record"
 )
 
 // With clients.maximum, further clients may join a running run. One Register command adds such a client.
@@ -15,6 +17,8 @@ import (
 type Membership struct {
 	JoinedAt  map[uint32]uint64 // by further client: the newest version when it joined
 	Evaluated []bool            // by client: the newest evaluation was meant to cover it
+	// EarlierBests are the versions that were the best when the evaluating clients changed.
+	EarlierBests []uint64
 }
 
 // CountClients returns the number of clients that the run has so far.
@@ -78,18 +82,38 @@ func (r *Run[T]) listEvaluators(version uint64) []bool {
 	return all
 }
 
-// forgetBestIfClientsChange makes the best model and the stop conditions start again if a version is
-// evaluated on other data than the one before.
-func (r *Run[T]) forgetBestIfClientsChange(version uint64) {
+// haveEvaluatorsChanged records which clients should evaluate a version, and reports whether others should
+// evaluate the one before.
+func (r *Run[T]) haveEvaluatorsChanged(version uint64) bool {
 	if r.config.Evaluate.By != "clients" || r.config.Clients.Maximum == 0 && !r.tracksCoverage() {
-		return
+		return false
 	}
-	m, now := &r.Journal.Membership, r.listEvaluators(version)
-	if m.Evaluated != nil && !slices.Equal(m.Evaluated, now) {
-		for _, series := range r.Journal.Metrics {
-			series.Best, series.Since, series.LastPartial, series.HasInitial = math.NaN(), 0, series.N, false
-		}
-		r.Ledger.Measured(nil)
+	m := &r.Journal.Membership
+	before := m.Evaluated
+	m.Evaluated = r.listEvaluators(version)
+	return before != nil && !slices.Equal(before, m.Evaluated)
+}
+
+// restartBest makes the best model and the stop conditions start again, for evaluations on other data. The
+// best model so far may well be better than all later ones, so it is listed to be kept.
+func (r *Run[T]) restartBest() {
+	if best, exists := r.Best(); exists && best.Version > 0 {
+		r.Journal.Membership.EarlierBests = append(r.Journal.Membership.EarlierBests, best.Version)
 	}
-	m.Evaluated = now
+	for _, series := range r.Journal.Metrics {
+		series.Best, series.Since, series.LastPartial, series.HasInitial = math.NaN(), 0, series.N, false
+	}
+	r.Ledger.Measured(nil)
+}
+
+// earlierBestsWarning names the models that were the best on other data, or returns "".
+func earlierBestsWarning(versions []uint64) string {
+	var files []string
+	for _, version := range versions {
+		files = append(files, record.SavedModel{Version: version}.Path(""))
+	}
+	if files == nil {
+		return ""
+	}
+	return "the best model started again when other clients began to evaluate; the best until then is kept as " + words.ShortList(files)
 }

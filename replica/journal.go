@@ -404,17 +404,14 @@ func (j *Journal) writeVersionRows(keep int) error {
 }
 
 // recordEvaluation records a version's metrics. Earlier versions stop waiting for their
-// evaluations, which can no longer arrive. sites marks the clients that should have evaluated, if that
-// is tracked. Without own data, only a partial evaluation counts its missing clients in its row.
-func (j *Journal) recordEvaluation(version uint64, metrics problem.Metrics, p *problem.Description, sites []bool, hasOwnData bool) error {
+// evaluations, which can no longer arrive. Without own data, only a partial evaluation counts its missing
+// clients in its row.
+func (j *Journal) recordEvaluation(version uint64, metrics problem.Metrics, p *problem.Description, use evaluationUse, hasOwnData bool) error {
 	if metrics == nil {
 		metrics = problem.Metrics{} // nil would mean that the version was not evaluated
 	}
-	row, missing := metrics, 0
-	if sites != nil {
-		missing = j.Coverage.addEvaluation(sites)
-	}
-	if j.Coverage.Missing = missing; hasOwnData || missing > 0 {
+	row := metrics
+	if missing := j.Coverage.Missing; hasOwnData || missing > 0 {
 		row = append(slices.Clip(row), problem.Metric{Name: record.MissingClients, Value: float64(missing)})
 	}
 	for _, m := range metrics {
@@ -423,7 +420,10 @@ func (j *Journal) recordEvaluation(version uint64, metrics problem.Metrics, p *p
 			series = &record.Series{Larger: p.LargerIsBetter(m.Name), Neutral: p.IsNeutral(m.Name)}
 			j.Metrics[m.Name] = series
 		}
-		series.AddEvaluation(version, m.Value, missing > 0)
+		series.AddEvaluation(version, m.Value, use == decidesNothing)
+		if use == decidesBest {
+			series.LastPartial = series.N
+		}
 	}
 	j.Latest, j.Evaluated = metrics, version+1
 	for i := range j.Open {

@@ -123,19 +123,15 @@ func (r *Run[T]) Version(c *ledger.Commit, wall float64) (record.VersionRow, err
 // divergence or for early stopping, or a measure for the stop target. The command's Kind is 0 if
 // there is nothing to apply.
 func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (ledger.Command, error) {
-	r.forgetBestIfClientsChange(version)
-	var sites []bool
-	if r.evaluatesOwnData() || r.Journal.Coverage.Pending != nil {
-		sites = r.listEvaluators(version)
-	}
-	if err := r.Journal.recordEvaluation(version, metrics, r.Problem, sites, r.evaluatesOwnData()); err != nil {
+	use := r.judgeCoverage(version)
+	if err := r.Journal.recordEvaluation(version, metrics, r.Problem, use, r.evaluatesOwnData()); err != nil {
 		return ledger.Command{}, err
 	}
 	if r.Journal.Diverged() != "" {
 		return ledger.Command{Kind: ledger.Stop, Time: now, Why: ending.Diverged}, nil
 	}
 	r.checkFall(version)
-	if r.Journal.Coverage.Missing > 0 { // a partial evaluation is no reason to stop
+	if use != decidesAll {
 		return ledger.Command{}, nil
 	}
 	if patience := r.config.Stop.Patience; patience > 0 {

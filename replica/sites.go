@@ -6,59 +6,10 @@ import (
 	"slices"
 
 	"weir/config"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
 )
-
-// Coverage records which clients the evaluations of a run have covered. An evaluation
-// that lacks a client was measured on other data, so it cannot be compared with the others.
-type Coverage struct {
-	Pending []problem.Own // the clients' results for the evaluation that is about to be recorded
-	Latest  []problem.Own // the clients' results in the newest evaluation
-	Missing int           // clients that the newest evaluation lacks
-	Missed  []int         // per client: evaluations that lack the client
-	Total   int           // number of evaluations
-	Partial int           // number of evaluations that lack any client
-}
-
-// addEvaluation counts the evaluation that Pending belongs to, and returns the number of clients
-// that the evaluation lacks among the expected ones.
-func (c *Coverage) addEvaluation(isExpected []bool) (missing int) {
-	clients := len(isExpected)
-	c.Latest, c.Pending = c.Pending, nil
-	if c.Missed == nil {
-		c.Missed = make([]int, clients)
-	}
-	covered := make([]bool, clients)
-	for _, own := range c.Latest {
-		if own.Client >= 0 && own.Client < clients {
-			covered[own.Client] = true
-		}
-	}
-	for client := range covered {
-		if !covered[client] && isExpected[client] {
-			c.Missed[client]++
-			missing++
-		}
-	}
-	if c.Total++; missing > 0 {
-		c.Partial++
-	}
-	return missing
-}
-
-// evaluatesOwnData reports whether each client evaluates on data that only its site has.
-func (r *Run[T]) evaluatesOwnData() bool {
-	return r.config.Clients.OwnData && r.config.Evaluate.By == "clients"
-}
-
-// tracksCoverage reports whether an evaluation that lacks a client is set apart. The workers of a larger
-// run may omit the list of their clients.
-func (r *Run[T]) tracksCoverage() bool {
-	return r.evaluatesOwnData() || r.config.Clients.Capacity() <= maxSites && semantics.Has(r.Ledger.Rules(), semantics.CompleteEvaluations)
-}
 
 // maxResizeWarnings bounds the warnings of a run whose sites keep collecting data.
 const (
@@ -178,13 +129,4 @@ func (s *State[T]) fillSiteSummary(site *record.Site, shares []float64) {
 		}
 		site.Metrics[m.Name] = m.Value
 	}
-}
-
-// partialEvaluationsWarning returns a warning if any evaluation lacks a client, and otherwise "".
-func partialEvaluationsWarning(c *Coverage) string {
-	if c.Partial == 0 {
-		return ""
-	}
-	return fmt.Sprintf("%d of %d evaluations lack a site, so they do not count for the best model, stop.target or stop.patience "+
-		"(%s in versions.csv)", c.Partial, c.Total, record.MissingClients)
 }

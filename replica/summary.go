@@ -136,7 +136,8 @@ func (r *Run[T]) finalWarnings(s *record.Summary) []string {
 		all = append(all, underrepresentedWarning(j.Late, committed, shares, lateUpdatesWarningFormat(r.config)))
 	}
 	all = append(all, failedRoundsWarning(j.Failed, committed), missingMetricsWarning(j, r.Problem, r.config.Evaluate.By))
-	if all = append(all, partialEvaluationsWarning(&j.Coverage)); r.config.HasOwnTables() {
+	all = append(all, partialEvaluationsWarning(&j.Coverage), earlierBestsWarning(j.Membership.EarlierBests))
+	if r.config.HasOwnTables() {
 		all = append(all, withheldCountsWarning(j.Coverage.Latest), mergedScoresWarning(j.latestClassification()))
 	}
 	if s.Error == "" && config.IsStopCondition(s.StoppedBy) {

@@ -72,7 +72,11 @@ func (r *run[T]) recordEvaluation(version uint64, metrics problem.Metrics) (next
 	if r.config.Evaluate.By == "clients" {
 		r.clients.clientStatesAtEvaluation = record.States{}
 	}
+	copied := len(r.replica.Journal.Membership.EarlierBests)
 	next, err = r.replica.Evaluated(version, metrics, r.timeline.now)
+	if earlier := r.replica.Journal.Membership.EarlierBests; err == nil && len(earlier) > copied && r.opt.CopyBest != nil {
+		err = r.opt.CopyBest(earlier[copied])
+	}
 	if best, ok := r.replica.Best(); err == nil && ok && best.Version == version && r.opt.Keep != nil {
 		err = r.opt.Keep(r.clients.modelWithClientStates(), best)
 	}

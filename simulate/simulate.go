@@ -21,8 +21,10 @@ type Options struct {
 	Rows    replica.Rows // where versions and updates are recorded; nil records nothing
 	// Keep receives the models that the config's checkpoint section asks to save. It must not
 	// retain their vectors. It may be nil.
-	Keep   func(record.Model, record.Kept) error
-	Opened func(*problem.Description) // called before the first version; may be nil
+	Keep func(record.Model, record.Kept) error
+	// CopyBest is called with the version of the best model before one that was measured on other data replaces it. It may be nil.
+	CopyBest func(version uint64) error
+	Opened   func(*problem.Description) // called before the first version; may be nil
 	// Resumed is called with the version from which a resumed run continues; it may be nil.
 	Resumed  func(version uint64) error
 	Progress func(Progress) // called on the event loop after every version, so it must be quick; may be nil

@@ -212,4 +212,6 @@ const (
 	MeasuredRoundCosts Behaviour = Release080
 	// ZeroWeightsFail ends a run with an error if none of its updates has had any weight.
 	ZeroWeightsFail Behaviour = Release080
+	// SharedTestSets counts an evaluation that lacks a client, unless the clients' results show that their data differs.
+	SharedTestSets Behaviour = Release080
 )

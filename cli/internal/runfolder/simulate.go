@@ -41,7 +41,7 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 		}
 	}
 	opt.Machine.Logs, opt.Machine.Warn = filepath.Join(j.Dir, "trainers"), opt.Warn
-	opt.Rows, opt.Sync, opt.Keep = j.Record, j.Record.Sync, j.Record.Keep
+	opt.Rows, opt.Sync, opt.Keep, opt.CopyBest = j.Record, j.Record.Sync, j.Record.Keep, j.Record.CopyBest
 	opt.Checkpoint, opt.Resume = j.checkpointPath(), j.resumed
 	if s, _, err := record.ReadSummary(j.Dir); err == nil {
 		opt.ReadmitsClients = s.StoppedBy == ending.Error && semantics.Has(j.Config.Rules(), semantics.ResumedFailures)
