@@ -155,6 +155,12 @@ func (j *Journal) reopen() error {
 	return j.Record(j.rows)
 }
 
+// ResumeStopped lets a stopped simulation go on under its config's stop conditions.
+func (r *Run[T]) ResumeStopped(now int64) *ledger.Decision {
+	r.Journal.Target = nil
+	return r.tallyDecision(now, r.Ledger.Resume(withTargetDirection(r.config, r.config.Ledger().Stop, r.Problem), now))
+}
+
 // withTargetDirection returns stop with the target's direction (minimise or maximise) set as the
 // problem declares it for the metric.
 func withTargetDirection(c config.Config, stop ledger.Bounds, p *problem.Description) ledger.Bounds {

@@ -281,6 +281,21 @@ func (p *pool[T]) wait(f *flight[T]) {
 	}
 }
 
+// waitForAll returns when none of the flights is queued or running. It skips nil.
+func (p *pool[T]) waitForAll(flights []*flight[T]) {
+	for _, f := range flights {
+		if f != nil && p.isSubmitted(f) {
+			p.wait(f)
+		}
+	}
+}
+
+func (p *pool[T]) isSubmitted(f *flight[T]) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return f.state != idle
+}
+
 // parallelFor implements problem.Each on all cores.
 func (p *pool[T]) parallelFor(total int, do func(part int)) {
 	p.mu.Lock()

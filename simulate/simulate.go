@@ -37,6 +37,8 @@ type Options struct {
 	Checkpoint string
 	// Resume continues the run from the checkpoint. Only the config's stop section may differ.
 	Resume bool
+	// EarlierStop has the conditions under which the resumed run had finished, or is nil.
+	EarlierStop *config.Stop
 	// ReadmitsClients gives the clients that had failed another try, for a run that resumes after an error.
 	ReadmitsClients bool
 	// ExtendsScripts lets scripts train again that had finished, for a run that they had ended.
@@ -53,6 +55,7 @@ type Options struct {
 	Warn   func(error) // receives non-fatal errors, such as a failed checkpoint or spill write; may be nil
 
 	resumeFrom          *checkpointReader                                     // the open checkpoint, if Resume is set
+	isRepeating         bool                                                  // see repeatToEarlierEnd
 	selector            *selectionCaller                                      // nil starts the selection program with the run
 	tamperUpdate        func(client uint32, seq uint64, update []byte) []byte // test hook: replaces an update in transit
 	eventsPerCheckpoint int                                                   // test hook: events between two checkpoints
@@ -122,6 +125,9 @@ func openAndRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 		}
 		from.file.Close() //nolint:errcheck // it was only read
 		cfg = cfg.UnderRules(from.rules)
+	}
+	if mustRepeatToEarlierEnd(cfg, opt) {
+		return repeatToEarlierEnd[T](ctx, cfg, opt)
 	}
 	if k := cfg.Clients; k.OwnData && k.CountExpected() < k.Capacity() { // nobody has the data of the others
 		opt.Machine.Hosted = make([]uint32, k.CountExpected())

@@ -214,4 +214,6 @@ const (
 	ZeroWeightsFail Behaviour = Release080
 	// SharedTestSets counts an evaluation that lacks a client, unless the clients' results show that their data differs.
 	SharedTestSets Behaviour = Release080
+	// BudgetChangesAtTheEnd applies a simulation's new stop.steps only to the versions after its earlier end.
+	BudgetChangesAtTheEnd Behaviour = Release080
 )

@@ -27,6 +27,7 @@ type Run struct {
 	folderLock    *dirlock.Folder // this process's lock on dir
 	Record        *record.Run
 	resumed       bool
+	storedStop    config.Stop    // of the folder's config, before a resume has changed it
 	rateNotice    string         // describes the learning rate with which the run resumes, if that was set
 	InSweep       bool           // the run is part of a sweep
 	FlowerServer  *flower.Server // the live ServerApp of a Flower app, or nil
@@ -155,6 +156,8 @@ func Resume(dir string, sets Steering) (*Run, error) {
 	if err != nil {
 		return nil, err
 	}
+	stored, _ := config.ReadFile(path)     // it was just loaded
+	storedStop, _ := config.StopOf(stored) //nolint:errcheck // as above
 	rec, err := record.Reopen(dir)
 	if err != nil {
 		return nil, errors.Join(err, folder.Close())
@@ -162,5 +165,5 @@ func Resume(dir string, sets Steering) (*Run, error) {
 	if len(sets) > 0 {
 		rec.Config = cfg.WrittenForSimulation()
 	}
-	return &Run{Config: cfg, Dir: dir, folderLock: folder, Record: rec, resumed: true, rateNotice: notice}, nil
+	return &Run{Config: cfg, Dir: dir, folderLock: folder, Record: rec, resumed: true, storedStop: storedStop, rateNotice: notice}, nil
 }

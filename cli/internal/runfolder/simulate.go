@@ -14,6 +14,7 @@ import (
 	"weir/cli/internal/display"
 	"weir/cli/internal/flower"
 	"weir/cli/local"
+	"weir/config"
 	"weir/internal/ending"
 	"weir/internal/semantics"
 	"weir/internal/sourcecode"
@@ -46,6 +47,9 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	if s, _, err := record.ReadSummary(j.Dir); err == nil {
 		opt.ReadmitsClients = s.StoppedBy == ending.Error && semantics.Has(j.Config.Rules(), semantics.ResumedFailures)
 		opt.ExtendsScripts = s.StoppedBy == ledger.StoppedByScripts
+		if config.IsStopCondition(s.StoppedBy) {
+			opt.EarlierStop = &j.storedStop
+		}
 	}
 	notify := func(line string) { opt.Warn(errors.New(line)) }
 	if code := measureCode(ctx, j.Dir, j.resumed, j.Config, j.CallerCode); j.resumed {

@@ -1,0 +1,70 @@
+package simulate
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"weir/config"
+)
+
+// extendBudget raises the budget of a finished run from 120 steps to 200. It returns the rows before and after, and
+// the digest of the last model.
+func extendBudget(t *testing.T, load func(steps string) config.Config, eventsPerCheckpoint int) (first, extended *rows, digest string) {
+	t.Helper()
+	first, before := &rows{}, load("120")
+	opt := Options{Checkpoint: filepath.Join(t.TempDir(), "checkpoint"), Rows: first, eventsPerCheckpoint: eventsPerCheckpoint}
+	if _, err := Run(t.Context(), before, opt); err != nil {
+		t.Fatal(err)
+	}
+	extended = &rows{versions: slices.Clone(first.versions), updates: slices.Clone(first.updates)}
+	opt.Rows, opt.Resume, opt.EarlierStop = extended, true, &before.Stop
+	result, err := Run(t.Context(), load("200"), opt)
+	if err != nil || result.Summary.StoppedBy != "steps" || result.Summary.Steps < 200 {
+		t.Fatalf("stopped by %s after %d steps: %v", result.Summary.StoppedBy, result.Summary.Steps, err)
+	}
+	return first, extended, result.Summary.ModelDigest
+}
+
+func newBowlLoader(t *testing.T, sets ...string) func(steps string) config.Config {
+	file := filepath.Join(t.TempDir(), "bowl.json")
+	if err := os.WriteFile(file, []byte(`{"A": [[[1]], [[2]], [[1]]], "c": [[0], [1], [2]], "theta0": [9]}`), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	return func(steps string) config.Config {
+		return loadLine(t, append([]string{
+			"problem={kind: quadratic, file: " + file + "}", "clients.durations=[1, 1.7, 3.1]", "local={lr: 0.01, steps: 2}",
+			"evaluate.every=1", "checkpoint.every=1h", "stop.steps=" + steps,
+		}, sets...)...)
+	}
+}
+
+func TestARaisedBudgetKeepsTheVersionsOfAFinishedRun(t *testing.T) {
+	for _, policy := range everyPolicy {
+		load, want := newBowlLoader(t, "aggregate.kind="+policy, "local.schedule.kind=budget"), ""
+		for _, eventsPerCheckpoint := range []int{0, 7, 25} {
+			first, extended, digest := extendBudget(t, load, eventsPerCheckpoint)
+			for i, v := range first.versions {
+				if got := extended.versions[i].Metrics; !slices.Equal(got, v.Metrics) {
+					t.Fatalf("%s: version %d had %v, and now has %v", policy, i, v.Metrics, got)
+				}
+			}
+			if want != "" && digest != want {
+				t.Errorf("%s: the model depends on the last checkpoint", policy)
+			}
+			want = digest
+		}
+	}
+}
+
+// Where the budget decides only the end, the pause at the earlier end leaves no trace.
+func TestARaisedBudgetWithoutAScheduleGivesTheLongerRun(t *testing.T) {
+	for _, policy := range everyPolicy {
+		load := newBowlLoader(t, "aggregate.kind="+policy)
+		whole, err := Run(t.Context(), load("200"), Options{})
+		if _, _, digest := extendBudget(t, load, 7); err != nil || digest != whole.Summary.ModelDigest {
+			t.Errorf("%s: the extended run has another model: %v", policy, err)
+		}
+	}
+}
