@@ -18,7 +18,7 @@ import (
 type modelCheckpointer[T vec.Float] struct {
 	nextBestModelCandidates, laterBestModelCandidates []*ledger.Version[T] // retained with Model.Hold
 	bestVersionPlusOne                                uint64               // 1 + the best version saved in the record; 0 if there is none
-	earlierBestCount                                  int                  // how many of replica.Membership.EarlierBests are saved, or asked for
+	earlierBestCount                                  int                  // the earlier best models that are saved, or asked for
 	copier                                            *modelCopier
 }
 

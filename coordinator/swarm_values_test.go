@@ -129,7 +129,9 @@ func (s *swarmLab) checkBestIsComplete(summary *record.Summary, files map[string
 	if best == nil || s.cfg.Evaluate.By != "clients" || s.cfg.Clients.Maximum > 0 || s.hasRetired {
 		return nil
 	}
-	countRows := func(version uint64) int { return strings.Count(files["clients.csv"], "\n"+strconv.FormatUint(version, 10)+",") }
+	countRows := func(version uint64) int {
+		return strings.Count(files["clients.csv"], "\n"+strconv.FormatUint(version, 10)+",")
+	}
 	hasComplete, warnings := false, strings.Join(summary.Warnings, "\n")
 	for version := range summary.Versions {
 		hasComplete = hasComplete || countRows(version+1) == s.cfg.Clients.Count

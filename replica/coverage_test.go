@@ -76,7 +76,9 @@ func TestWhatAPartialEvaluationDecides(t *testing.T) {
 			{losses(9, 9, 9), false, 0, false}, {losses(1, 1, 1), false, 1, true}, {losses(7, 7), true, 1, true},
 		}, "[]", "1 of 3 evaluations lack some clients"},
 		{"other data, and a site that is away", ledger.NewestRules, []evaluationStep{
-			{losses(9, 9, 9), false, 0, false}, {losses(2, 2, 8), false, 1, true}, {losses(1, 1), false, 1, false},
+			{losses(9, 9, 9), false, 0, false},
+			{losses(2, 2, 8), false, 1, true},
+			{losses(1, 1), false, 1, false},
 			{losses(1, 1, 7), false, 3, true},
 		}, "[]", "1 of 4 evaluations lack a site"},
 		{"other data, and a site that never joins", ledger.NewestRules, []evaluationStep{

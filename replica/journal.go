@@ -406,7 +406,9 @@ func (j *Journal) writeVersionRows(keep int) error {
 // recordEvaluation records a version's metrics. Earlier versions stop waiting for their
 // evaluations, which can no longer arrive. Without own data, only a partial evaluation counts its missing
 // clients in its row.
-func (j *Journal) recordEvaluation(version uint64, metrics problem.Metrics, p *problem.Description, use evaluationUse, hasOwnData bool) error {
+func (j *Journal) recordEvaluation(
+	version uint64, metrics problem.Metrics, p *problem.Description, use evaluationUse, hasOwnData bool,
+) error {
 	if metrics == nil {
 		metrics = problem.Metrics{} // nil would mean that the version was not evaluated
 	}

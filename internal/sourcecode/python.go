@@ -75,7 +75,8 @@ func (s *search) addImports(path, source string) {
 	}
 	s.runsByPath = s.runsByPath || runByPathPattern.MatchString(source)
 	s.mayHideModules = s.mayHideModules || hidesModulesPattern.MatchString(source)
-	listsModuleFiles := listFolderPattern.MatchString(source) && (moduleFilePattern.MatchString(source) || filepath.Base(path) == "__init__.py")
+	isAboutModules := moduleFilePattern.MatchString(source) || filepath.Base(path) == "__init__.py"
+	listsModuleFiles := isAboutModules && listFolderPattern.MatchString(source)
 	s.findsModules = s.findsModules || listsModuleFiles || findModulesPattern.MatchString(source)
 }
 

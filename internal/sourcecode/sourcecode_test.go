@@ -118,7 +118,8 @@ func TestOnlyAFileThatCertainlyPlayedNoPartIsLeftOut(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		write := func(name, text string) {
-			if err := errors.Join(os.MkdirAll(filepath.Join(dir, "parts"), 0o700), os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)); err != nil {
+			path := filepath.Join(dir, name)
+			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
 				t.Fatal(err)
 			}
 		}
