@@ -17,7 +17,7 @@ type evaluationUse int
 
 const (
 	decidesAll     evaluationUse = iota // the best model, stop.target and stop.patience
-	decidesBest                         // a provisional best model, until an evaluation is complete
+	decidesBest                         // a provisional best model and stop.patience, until an evaluation is complete
 	decidesNothing                      // it is only recorded
 )
 
@@ -28,14 +28,14 @@ type Coverage struct {
 	Missing int           // clients that the newest evaluation lacks
 	Missed  []int         // per client: evaluations that lack the client
 	Total   int           // number of evaluations
-	Partial int           // number of partial evaluations that could not stop the run
+	Partial int           // number of partial evaluations that did not count in full
 	Counted int           // number of partial evaluations that counted like complete ones
 
 	// The next fields are kept only with semantics.SharedTestSets, and without own data.
 	MaxCompared       int  // the most clients that an evaluation has had
 	DidDiffer         bool // the clients' results differed in the newest evaluation with that many
 	HasDecidedAll     bool // an evaluation of a trained model has counted in full
-	IsBestProvisional bool // the best model comes from evaluations that count for nothing else
+	IsBestProvisional bool // the best model comes from partial evaluations of unlike data
 }
 
 // countMissing counts the evaluation that Pending belongs to, and the expected clients that it lacks.
@@ -106,9 +106,11 @@ func (r *Run[T]) judgeCoverage(version uint64) evaluationUse {
 	}
 	if c.Missing > 0 && doesDataDiffer {
 		c.Partial++
+		// A site that never joins would leave the run without a best model. Both that and stop.patience compare
+		// evaluations only with each other, while a target is a value for all data.
+		c.IsBestProvisional = isCompared && !c.HasDecidedAll
 		r.warnIfStopWaits()
-		if isCompared && !c.HasDecidedAll { // a site that never joins would leave the run without a best model
-			c.IsBestProvisional = true
+		if c.IsBestProvisional {
 			return decidesBest
 		}
 		return decidesNothing
@@ -128,8 +130,14 @@ const minPartialEvaluationsToWarn = 10
 
 // warnIfStopWaits says during the run that a stop condition needs a missing client.
 func (r *Run[T]) warnIfStopWaits() {
-	if stop := &r.config.Stop; r.Journal.Coverage.Partial == minPartialEvaluationsToWarn && (stop.Patience > 0 || stop.Target.Metric != "") {
-		r.warnNow("stop.target and stop.patience cannot end the run while evaluations lack a client with other data: " +
+	c, key := &r.Journal.Coverage, ""
+	if r.config.Stop.Target.Metric != "" {
+		key = "stop.target"
+	} else if r.config.Stop.Patience > 0 && !c.IsBestProvisional {
+		key = "stop.patience"
+	}
+	if key != "" && c.Partial == minPartialEvaluationsToWarn {
+		r.warnNow(key + " cannot end the run while evaluations lack a client with other data: " +
 			"if a client will not return, use weir nodes retire")
 	}
 }
@@ -151,7 +159,7 @@ func partialEvaluationsWarning(c *Coverage) string {
 	case c.Partial == 0:
 		return ""
 	case c.IsBestProvisional:
-		return fmt.Sprintf("%d of %d evaluations lack a site, so they do not count for stop.target or stop.patience, "+
+		return fmt.Sprintf("%d of %d evaluations lack a site, so they do not count for stop.target, "+
 			"and the best model is that of the other sites' data (%s in versions.csv)", c.Partial, c.Total, record.MissingClients)
 	}
 	return fmt.Sprintf("%d of %d evaluations lack a site, so they do not count for the best model, stop.target or stop.patience "+

@@ -20,10 +20,10 @@ type evaluationStep struct {
 	decides bool      // it counts for stop.target
 }
 
-func playEvaluations(t *testing.T, rules ledger.Rules, steps []evaluationStep) *Run[float32] {
+func playEvaluations(t *testing.T, rules ledger.Rules, steps []evaluationStep, sets ...string) *Run[float32] {
 	t.Helper()
-	c, err := config.New("problem.kind=program", "clients.count=3", "aggregate.kind=fedavg", "evaluate.by=clients",
-		"checkpoint.best=loss", "stop.target={metric: loss, value: 0}")
+	c, err := config.New(append(sets, "problem.kind=program", "clients.count=3", "aggregate.kind=fedavg", "evaluate.by=clients",
+		"checkpoint.best=loss", "stop.target={metric: loss, value: 0}")...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,5 +104,17 @@ func TestWhatAPartialEvaluationDecides(t *testing.T) {
 				t.Errorf("no warning has %q: %q", c.warning, warnings)
 			}
 		})
+	}
+}
+
+func TestPatienceEndsARunWhoseThirdSiteNeverJoins(t *testing.T) {
+	steps := []evaluationStep{{losses: []float64{8, 9}}, {losses: []float64{2, 3}, best: 1}}
+	r := playEvaluations(t, ledger.NewestRules, steps, "stop.patience=1")
+	worse, worst := problem.Metrics{{Name: "loss", Value: 5}}, problem.Metrics{{Name: "loss", Value: 6}}
+	if err := r.Validated(2, []problem.Own{{Client: 0, Samples: 5, Metrics: worse}, {Client: 1, Samples: 5, Metrics: worst}}); err != nil {
+		t.Fatal(err)
+	}
+	if next, err := r.Evaluated(2, worse, 0); err != nil || next.Kind != ledger.Stop {
+		t.Errorf("after a worse evaluation: %v, %v", next.Kind, err)
 	}
 }

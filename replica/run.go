@@ -131,7 +131,7 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 		return ledger.Command{Kind: ledger.Stop, Time: now, Why: ending.Diverged}, nil
 	}
 	r.checkFall(version)
-	if use != decidesAll {
+	if use == decidesNothing {
 		return ledger.Command{}, nil
 	}
 	if patience := r.config.Stop.Patience; patience > 0 {
@@ -140,7 +140,7 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 		}
 	}
 	value, ok := metrics.Get(r.config.Stop.Target.Metric)
-	if !ok || version == 0 { // the target does not apply to the initial model
+	if !ok || use != decidesAll || version == 0 { // the target does not apply to the initial model
 		return ledger.Command{}, nil
 	}
 	return ledger.Command{Kind: ledger.Measure, Time: now, Value: value}, nil
