@@ -61,7 +61,7 @@ crashes)
 esac
 touch event-is-due
 if [[ $EVENT == retired ]]; then
-	await '[[ -e evaluated-after-event ]] || has_ended'
+	await '[[ -e evaluated-after-event || $POLICY == wait-for-all ]] || has_ended' # that policy waits for the retirement
 	weir nodes retire 2 "${flags[@]}" || await has_ended
 	touch retired
 fi
