@@ -43,3 +43,14 @@ func (r *run[T]) saveEarlierEnd() error {
 	}
 	return r.writeCheckpoint()
 }
+
+// passEarlierEnd lets the run go on if its checkpoint has an end under other stop conditions.
+func (r *run[T]) passEarlierEnd(checkpointConfig []byte) error {
+	if r.replica.Ledger.Stopped() == "" {
+		return nil
+	}
+	if stop, err := config.StopOf(checkpointConfig); err != nil || stop == r.config.Stop {
+		return err
+	}
+	return r.executeDecision(r.replica.ResumeStopped(r.timeline.now))
+}

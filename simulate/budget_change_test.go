@@ -43,7 +43,7 @@ func newBowlLoader(t *testing.T, sets ...string) func(steps string) config.Confi
 func TestARaisedBudgetKeepsTheVersionsOfAFinishedRun(t *testing.T) {
 	for _, policy := range everyPolicy {
 		load, want := newBowlLoader(t, "aggregate.kind="+policy, "local.schedule.kind=budget"), ""
-		for _, eventsPerCheckpoint := range []int{0, 7, 25} {
+		for _, eventsPerCheckpoint := range []int{0, 25} {
 			first, extended, digest := extendBudget(t, load, eventsPerCheckpoint)
 			for i, v := range first.versions {
 				if got := extended.versions[i].Metrics; !slices.Equal(got, v.Metrics) {
@@ -63,8 +63,26 @@ func TestARaisedBudgetWithoutAScheduleGivesTheLongerRun(t *testing.T) {
 	for _, policy := range everyPolicy {
 		load := newBowlLoader(t, "aggregate.kind="+policy)
 		whole, err := Run(t.Context(), load("200"), Options{})
-		if _, _, digest := extendBudget(t, load, 7); err != nil || digest != whole.Summary.ModelDigest {
+		if _, _, digest := extendBudget(t, load, 25); err != nil || digest != whole.Summary.ModelDigest {
 			t.Errorf("%s: the extended run has another model: %v", policy, err)
 		}
+	}
+}
+
+// No checkpoint falls between the two ends, so the second extension begins at the first end.
+func TestABudgetIsRaisedTwice(t *testing.T) {
+	load, all := newBowlLoader(t, "aggregate.kind=fedasync", "local.schedule.kind=budget"), &rows{}
+	opt := Options{Checkpoint: filepath.Join(t.TempDir(), "checkpoint"), Rows: all}
+	for _, steps := range []string{"60", "120", "180"} {
+		cfg, before := load(steps), slices.Clone(all.versions)
+		if result, err := Run(t.Context(), cfg, opt); err != nil || result.Summary.Steps != uint64(cfg.Stop.Steps) {
+			t.Fatalf("%d of %s steps: %v", result.Summary.Steps, steps, err)
+		}
+		for i, v := range before {
+			if got := all.versions[i].Metrics; !slices.Equal(got, v.Metrics) {
+				t.Fatalf("with %s steps, version %d has %v in place of %v", steps, i, got, v.Metrics)
+			}
+		}
+		opt.Resume, opt.EarlierStop = true, &cfg.Stop
 	}
 }

@@ -387,7 +387,10 @@ func (r *run[T]) restore(fromScratch bool) error {
 		return err
 	}
 	r.retainCheckpointStates()
-	return r.replica.Journal.Record(r.opt.Rows)
+	if err := r.replica.Journal.Record(r.opt.Rows); err != nil {
+		return err
+	}
+	return r.passEarlierEnd(c.Config)
 }
 
 // With semantics.CheckpointChecksum, a checkpoint ends with the CRC-32C of all bytes before it.

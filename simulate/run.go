@@ -97,8 +97,6 @@ func runProblem[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 		err = r.readmitClients()
 	} else if opt.ExtendsScripts {
 		err = r.readmitFinishedScripts()
-	} else if !opt.isRepeating && r.replica.Ledger.Stopped() != "" {
-		err = r.executeDecision(r.replica.ResumeStopped(r.timeline.now))
 	}
 	if err == nil {
 		err = r.runEventLoop(ctx)
