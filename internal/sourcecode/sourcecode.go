@@ -109,10 +109,17 @@ func (ps Programs) HashUnloaded(loaded Digests) Digests {
 // HashAgain returns the present digests of the files that a run has recorded, and of all that its commands
 // would use now. Other files, such as a new script beside them, are no part of that run.
 func (ps Programs) HashAgain(recorded Digests) Digests {
-	all, used := ps.HashAll(), ps.hash(func(s *search) {
+	all, isFound := ps.HashAll(), map[string]bool{}
+	used := ps.hash(func(s *search) {
 		for _, name := range slices.Sorted(maps.Keys(recorded)) { // a module that was loaded by name may import a new one
-			if filepath.Ext(name) == ".py" {
-				s.addFile(s.resolve(name))
+			path := s.resolve(name)
+			if filepath.Ext(name) != ".py" || isFound[name] || !isRegular(path) {
+				continue
+			}
+			// The folder of another program may have an unrelated file of this name.
+			if _, digest, err := readAndHash(path); err == nil && (all[name] == "" || all[name] == digest) {
+				isFound[name] = true
+				s.addFile(path)
 			}
 		}
 		if s.findsModules && (s.importsByName || s.runsByPath) {

@@ -138,3 +138,17 @@ func TestOnlyAFileThatCertainlyPlayedNoPartIsLeftOut(t *testing.T) {
 		}
 	}
 }
+
+func TestAFileOfTheSameNameInAnotherFolderIsNoChange(t *testing.T) {
+	t.Setenv("PYTHONPATH", "")
+	trainer, rule := t.TempDir(), t.TempDir()
+	for _, path := range []string{filepath.Join(trainer, "train.py"), filepath.Join(rule, "rule.py"), filepath.Join(rule, "train.py")} {
+		if err := os.WriteFile(path, []byte("# "+path), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p := Programs{{[]string{"python", "rule.py"}, rule}, {[]string{"python", "train.py"}, trainer}}
+	if recorded := p.HashAll(); len(recorded) != 2 || p.HashAgain(recorded).Sum() != recorded.Sum() {
+		t.Errorf("recorded %v, and found %v", recorded, p.HashAgain(recorded))
+	}
+}
