@@ -61,6 +61,14 @@ func TestTheAxesHaveEveryStopConditionAndPolicy(t *testing.T) {
 }
 
 func TestEveryProgramHasItsOutcomes(t *testing.T) {
+	page, err := os.ReadFile("../../" + releasesPage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := releaseRowPattern.FindAllStringSubmatch(string(page), -1)
+	if newest := rows[len(rows)-1][1]; recordedReleases[len(recordedReleases)-1].version != newest {
+		t.Errorf("add release %s to recordedReleases", newest)
+	}
 	stored := &outcomeStore{dir: generatedFolder}
 	for _, g := range listGeneratedPrograms() {
 		for _, version := range listReleasesOf(g.cell) {
