@@ -57,6 +57,10 @@ func TestAutoOverlapLoadsBack(t *testing.T) {
 			}
 		}
 	}
+	builtIn, _ := read(t, "local: {steps: 8, overlap: auto}")
+	if c, err := load("run/config.yaml", builtIn.Written(), []string{"problem.kind=program"}); err != nil || !c.Local.HasAutoOverlap() {
+		t.Errorf("a run's config.yaml has lost the setting: %v", err)
+	}
 	for value, want := range map[string]string{"-1": "must be", "always": "or auto"} {
 		if _, err := read(t, joinedScript+"local: {steps: 8}", "local.overlap="+value); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", value, err, want)

@@ -94,11 +94,11 @@ func (s settings) removeKeysOfReplacedKinds(c Config, file settings) bool {
 	return removed
 }
 
-// demandsUse reports whether a key is set to a value that must have an effect. local.overlap: auto
-// asks for overlap only where the problem has it.
-func (s settings) demandsUse(key string) bool {
-	return s.has(key) && (key != overlapKey || s[key].rawValue != "auto")
-}
+// demandsUse reports whether a key is set to a value that must have an effect.
+func (s settings) demandsUse(key string) bool { return s.has(key) && !s.isOptional(key) }
+
+// isOptional reports whether a key's value may go unused. local.overlap: auto asks for overlap only where the problem has it.
+func (s settings) isOptional(key string) bool { return key == overlapKey && s[key].rawValue == "auto" }
 
 // checkUnusedKeys rejects keys that are set but have no effect.
 func (c *validator) checkUnusedKeys() {

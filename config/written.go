@@ -49,7 +49,7 @@ func (s settings) addLegacyValues(choices map[string]string) {
 // any.
 func (s settings) removeUnusedKeys(unused []Use) (found bool) {
 	for _, u := range unused {
-		if at, set := s.find(u.Key); set && at.setFlagArgument == "" {
+		if at, set := s.find(u.Key); set && at.setFlagArgument == "" && !s.isOptional(u.Key) {
 			s.remove(u.Key)
 			found = true
 		}

@@ -85,6 +85,10 @@ func (c Config) encodeSettings(form yamlForm) (*yaml.Node, storedOrigin) {
 	defaults, hidden := c.defaultValues(), c.omittedKeys()
 	doc := &yaml.Node{Kind: yaml.MappingNode}
 	kind.Walk(reflect.ValueOf(&c).Elem(), "", func(key string, k *kind.Key, v reflect.Value) {
+		if key == overlapKey && stored.listsDefaults && explicit.isOptional(key) {
+			insertValue(doc, strings.Split(key, "."), unquotedNode("auto")) // even if unused, since --set may choose a problem that overlaps
+			return
+		}
 		if k.IsSection() || slices.ContainsFunc(hidden, func(h string) bool { return key == h || isKeyInSection(key, h) }) {
 			return
 		}
