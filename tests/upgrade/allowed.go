@@ -29,8 +29,8 @@ func parseAllowed(text, newest string) (allowList, error) {
 		case strings.HasPrefix(line, "#"):
 		case !strings.HasPrefix(line, " "):
 			category = strings.TrimSuffix(words[0], ":")
-			if !slices.Contains([]string{"wording", "corrected", "superseded"}, category) || len(words) < 2 {
-				return nil, fail("want wording:, corrected: or superseded:, and the reason")
+			if !slices.Contains([]string{"wording", "corrected", "superseded", "extended"}, category) || len(words) < 2 {
+				return nil, fail("want wording:, corrected:, superseded: or extended:, and the reason")
 			}
 		case category == "" || len(words) < 2:
 			return nil, fail("want the name of a check and its items, below a reason")
@@ -40,7 +40,9 @@ func parseAllowed(text, newest string) (allowList, error) {
 			return nil, fail("a name or signature of a release must stay: add the new one beside it")
 		case strings.Contains(words[0], "*"):
 			return nil, fail("no difference is allowed for a whole group: name each config")
-		case category != "corrected" && !slices.Contains(lenientReleases, strings.Split(words[0], "/")[0]):
+		case category == "extended" && !strings.Contains(words[0], "/script/"):
+			return nil, fail("only a message that a testscript compares may list further values")
+		case category != "corrected" && category != "extended" && !slices.Contains(lenientReleases, strings.Split(words[0], "/")[0]):
 			return nil, fail("from release 0.4.0 on, only a corrected wrong result may differ")
 		default:
 			allowed[words[0]] = append(allowed[words[0]], words[1:]...)

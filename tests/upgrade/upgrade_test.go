@@ -91,6 +91,7 @@ func TestAllowedDifferences(t *testing.T) {
 		"corrected: a\n  0.2.0/new/* result":            "name each config",
 		"corrected: a\n  0.2.0/new/* seed:1->2":         "name each config",
 		"wording: a\n  0.4.0/script/run 7":              "only a corrected wrong result",
+		"extended: a\n  0.4.0/new/table result":         "only a message",
 		"superseded: a\n  0.4.0/new/table result":       "only a corrected wrong result",
 		"corrected: a\n  0.2.0/api/go config.Something": "must stay",
 	} {
