@@ -95,7 +95,11 @@ var stopSectionPattern = regexp.MustCompile(`(?m)^stop:.*\n( .*\n)*`)
 
 func (c *runCase) writeConfigWithoutStop(text []byte) error {
 	c.configPathWithoutStop = strings.TrimSuffix(c.configPath, ".yaml") + "-endless.yml"
-	return os.WriteFile(c.configPathWithoutStop, stopSectionPattern.ReplaceAll(text, nil), 0o666)
+	replacement := ""
+	if strings.Contains(string(stopSectionPattern.Find(text)), "steps:") { // a schedule may need a budget
+		replacement = "stop: {steps: 100000000}\n"
+	}
+	return os.WriteFile(c.configPathWithoutStop, stopSectionPattern.ReplaceAll(text, []byte(replacement)), 0o666)
 }
 
 // shippedCases are the configs and sweeps in the release's configs/ and examples/.

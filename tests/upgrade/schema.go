@@ -49,6 +49,8 @@ var prerequisiteSettings = map[string]settings{
 	"clients.file":                   {"clients.speed.median": ""},
 	"local.start=predicted":          {"aggregate.kind": "co2"},
 	"local.schedule.kind=cosine":     {"local.schedule.versions": "24"},
+	"local.schedule.kind=budget":     {"stop.steps": "2000"},
+	"local.shorten_slow_rounds=true": {"local.steps": "8"},
 	"outer.schedule.kind=cosine":     {"outer.schedule.versions": "24"},
 	"aggregate.size":                 {"aggregate.size": "3"},
 	"aggregate.kind=program":         {"aggregate.command": "[python, rule.py]"},
@@ -123,6 +125,9 @@ func (p *releasePair) schemaCases(ctx context.Context) (cases []runCase, err err
 			example[key.Name] = variants[name]
 			text := completeExample(example, key.Name).render()
 			if example["aggregate.secure"] == "true" { // only a service runs it, as in pytest/secure_aggregation
+				continue
+			}
+			if example["outer.schedule.kind"] == "budget" { // the schema lists it, and the config refuses it by name
 				continue
 			}
 			needsPython := strings.Contains(text, "[python,")
