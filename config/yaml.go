@@ -86,7 +86,8 @@ func (c Config) encodeSettings(form yamlForm) (*yaml.Node, storedOrigin) {
 	doc := &yaml.Node{Kind: yaml.MappingNode}
 	kind.Walk(reflect.ValueOf(&c).Elem(), "", func(key string, k *kind.Key, v reflect.Value) {
 		if key == overlapKey && stored.listsDefaults && explicit.isOptional(key) {
-			insertValue(doc, strings.Split(key, "."), unquotedNode("auto")) // even if unused, since --set may choose a problem that overlaps
+			// It is written even if unused, since --set may choose a problem that overlaps.
+			insertValue(doc, strings.Split(key, "."), unquotedNode("auto"))
 			return
 		}
 		if k.IsSection() || slices.ContainsFunc(hidden, func(h string) bool { return key == h || isKeyInSection(key, h) }) {

@@ -66,7 +66,11 @@ var families = []family{
 	},
 	{
 		name: "torch", script: "script.sh", program: "script.py",
-		axes:     []axis{newAxis("TORCH", "newest-torch oldest-torch"), newAxis("EVALUATION", "eager traced"), {"RESUME", []string{"", "keep"}}},
+		axes: []axis{
+			newAxis("TORCH", "newest-torch oldest-torch"),
+			newAxis("EVALUATION", "eager traced"),
+			{"RESUME", []string{"", "keep"}},
+		},
 		excluded: [][]string{{"newest-torch", "traced"}}, // it has no torch.jit.trace
 	},
 	{
