@@ -15,7 +15,7 @@ UNKNOWN_STEP = -1
 """The step of a process that may have continued from anywhere."""
 
 # Their files are new without the script's doing.
-_SYSTEM_FOLDERS = ("/proc/", "/sys/", "/dev/")
+_SYSTEM_FOLDERS = ("/proc/", "/sys/")
 
 
 class _NewFileWatch:
