@@ -103,7 +103,7 @@ func (f *family) listCells() []cell {
 	var cover pairCover
 	all := slices.DeleteFunc(listCombinations(f.axes), f.isExcluded)
 	for _, r := range recordedReleases {
-		cover.extend(slices.DeleteFunc(slices.Clone(all), func(c cell) bool { return !slices.Contains(listReleasesOf(c), r.version) }))
+		cover.coverPairs(slices.DeleteFunc(slices.Clone(all), func(c cell) bool { return !slices.Contains(listReleasesOf(c), r.version) }))
 	}
 	return cover.cells
 }

@@ -80,7 +80,7 @@ func listGeneratedChecks(today build, stored *outcomeStore, seed uint64) (checks
 			run: func(ctx context.Context, dir string) (differences []difference, err error) {
 				got, err := g.run(ctx, today, dir)
 				for _, version := range listReleasesOf(g.cell) {
-					want, storeErr := stored.find(version, g)
+					want, storeErr := stored.findFacts(version, g)
 					err = errors.Join(err, storeErr)
 					for _, d := range compareProgramFacts(want, got) {
 						differences = append(differences, difference{item: version + ":" + d.item, detail: d.detail})
@@ -108,9 +108,9 @@ func (p *releasePair) recordedChecks(stored *outcomeStore, isRecording bool) (ch
 				case err != nil:
 					return nil, err
 				case isRecording:
-					return nil, stored.replace(p.version, g, got)
+					return nil, stored.storeFacts(p.version, g, got)
 				}
-				want, err := stored.find(p.version, g)
+				want, err := stored.findFacts(p.version, g)
 				return compareProgramFacts(want, got), err
 			},
 		})

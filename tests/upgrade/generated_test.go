@@ -72,7 +72,7 @@ func TestEveryProgramHasItsOutcomes(t *testing.T) {
 	stored := &outcomeStore{dir: generatedFolder}
 	for _, g := range listGeneratedPrograms() {
 		for _, version := range listReleasesOf(g.cell) {
-			if facts, err := stored.find(version, g); err != nil || len(facts) < 2 {
+			if facts, err := stored.findFacts(version, g); err != nil || len(facts) < 2 {
 				t.Fatalf("%s has the facts %v: %v", g.name(), facts, err)
 			}
 		}
@@ -87,8 +87,8 @@ func TestTheGeneratedProgramsShowWhat070Broke(t *testing.T) {
 		if !slices.Contains(listReleasesOf(g.cell), "0.6.0") {
 			continue
 		}
-		before, _ := stored.find("0.6.0", g)
-		after, _ := stored.find("0.7.0", g)
+		before, _ := stored.findFacts("0.6.0", g)
+		after, _ := stored.findFacts("0.7.0", g)
 		for _, d := range compareProgramFacts(before, after) {
 			differences = append(differences, fmt.Sprintf("%s %s: %s -> %s", g.name(), d.item, before[d.item], after[d.item]))
 		}

@@ -21,8 +21,8 @@ type outcomeStore struct {
 
 const factSeparator = "; "
 
-// find returns a program's facts with a release.
-func (s *outcomeStore) find(version string, g generatedProgram) (map[string]string, error) {
+// findFacts returns a program's facts with a release.
+func (s *outcomeStore) findFacts(version string, g generatedProgram) (map[string]string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	lines, err := s.readLines(version)
@@ -36,8 +36,8 @@ func (s *outcomeStore) find(version string, g generatedProgram) (map[string]stri
 	return parseFacts(strings.ReplaceAll(facts, factSeparator, "\n")), nil
 }
 
-// replace stores a program's facts with a release.
-func (s *outcomeStore) replace(version string, g generatedProgram, facts map[string]string) error {
+// storeFacts stores a program's facts with a release.
+func (s *outcomeStore) storeFacts(version string, g generatedProgram, facts map[string]string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	lines, err := s.readLines(version)

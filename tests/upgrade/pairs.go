@@ -52,8 +52,8 @@ type valuePair struct {
 	values [2]string
 }
 
-// extend adds candidates until every pair that occurs among them is covered.
-func (p *pairCover) extend(candidates []cell) {
+// coverPairs adds candidates until every pair that occurs among them is covered.
+func (p *pairCover) coverPairs(candidates []cell) {
 	pairs := make([][]int, len(candidates))
 	for i, c := range candidates {
 		pairs[i] = p.numberPairs(c)
