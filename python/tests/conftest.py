@@ -28,7 +28,7 @@ from weir.running import _memory
 @pytest.fixture(autouse=True)
 def forget_warnings() -> None:
     """A trainer in this process must not pass on the warnings of an earlier test."""
-    notices._pending.clear()
+    notices.forget_warnings()
 
 
 @pytest.fixture

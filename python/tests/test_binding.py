@@ -231,7 +231,7 @@ def test_a_write_that_the_sample_misses_is_found_later():
     habits = {"prepare": prepare, "before": late(lambda m: m.table.data[1].add_(1))}
     with pytest.raises(UnsupportedError, match="table has changed"):
         Process(rules=4, **habits).work(8)
-    notices._pending.clear()
+    notices.forget_warnings()
     Process(**habits).work(8)
     assert notices.take_warning().startswith("table is frozen, but has changed")
 
@@ -279,7 +279,7 @@ DERIVED = {
 
 @pytest.mark.parametrize("habit", DERIVED)
 def test_tensors_that_a_round_derives_are_no_loss(habit):
-    notices._pending.clear()
+    notices.forget_warnings()
     process, plain = Process(**DERIVED[habit]), Process()
     for _ in range(5):
         assert process.work().evaluate() == plain.work().evaluate()
@@ -296,7 +296,7 @@ def test_a_round_does_not_see_the_target_network_of_another(change):
         assert self.model[0].target.weight.equal(network()[2].weight)
 
     Process(prepare=add_target, before=check, after=change).work(6)
-    notices._pending.clear()
+    notices.forget_warnings()
 
 
 def test_a_teacher_may_live_in_the_clients_state():
@@ -405,7 +405,7 @@ def test_a_cache_may_grow():
 
 
 def test_earlier_runs_keep_their_layout_and_results():
-    notices._pending.clear()
+    notices.forget_warnings()
     process = Process(rules=3, prepare=add_constants, before=late(REFUSED["unfreezes"][0])).work(6)
     assert {"mask", "1.scales"} <= process.tensors().keys()
     assert not process.tensors()["0.mean"].any()
@@ -416,7 +416,7 @@ def test_earlier_runs_keep_their_layout_and_results():
 def test_runs_of_the_first_release_keep_eval_mode(rules, training):
     process = Process(rules=rules, prepare=lambda self: self.model.eval()).work()
     assert process.trainer.model[3].training == training
-    notices._pending.clear()
+    notices.forget_warnings()
 
 
 @pytest.mark.parametrize("weight, loss", [(1.0, None), (1e20, np.inf)])

@@ -31,7 +31,7 @@ def make_round():
     ],
 )
 def test_unread_keys_are_named(work, unread):
-    notices._pending.clear()
+    notices.forget_warnings()
     watch = UnreadKeys(KEYS)
     work(watch.watch(make_round(), is_round=True))
     watch.end_round()

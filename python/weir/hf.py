@@ -228,17 +228,20 @@ class Callback(transformers.TrainerCallback):
             return
         if self._progress and self._progress.lacks_steps() and not self._run._ending.is_over:
             warn(
+                "steps_repeated",
                 f"the trainer has ended at step {state.global_step} of {state.max_steps}, since it "
                 "has counted steps that weir had to repeat: with keep, pass no "
-                "resume_from_checkpoint"
+                "resume_from_checkpoint",
             )
         is_unloaded = vars(self._trainer).pop("_load_best_model", None) is not None
         is_last_stage = self._run._ending.is_over or self._should_finish()
         has_best = args.load_best_model_at_end and state.best_model_checkpoint
         if has_best and (is_unloaded or is_last_stage):
             warn(
+                "best_model_not_loaded",
                 "load_best_model_at_end is not applied, since the trainer's checkpoints hold this "
-                "client's own model: it ends with the final global one. Set checkpoint.best instead"
+                "client's own model: it ends with the final global one. Set checkpoint.best "
+                "instead",
             )
         if is_last_stage:
             self._run._end_part()

@@ -289,8 +289,9 @@ class Joined:
         self._ending.is_inferred = False
         if self._follows_budget and not self._ending.is_over:
             warn(
+                "finished_before_budget",
                 f"follow_budget: client {self.client} has finished before the run, and so idles "
-                "while the others spend the budget: train until run.over"
+                "while the others spend the budget: train until run.over",
             )
         self._end_part()
 
@@ -389,8 +390,9 @@ class Joined:
             self._fail_finished_run()
         if rounds.has_finished:
             warn(
+                "training_after_finish",
                 "finish: the script trains again after its part has ended, so this training is "
-                "local. To train in stages, give the callback finish=False, and call run.finish()"
+                "local. To train in stages, give the callback finish=False, and call run.finish()",
             )
         self._evaluator.module.continue_in(unwrap_model(model, self._rules))
         self._evaluator.model, self._requests.exportable = model, self._exportable

@@ -200,9 +200,10 @@ class Callback(_LightningCallback):
                 is_selected or self._is_last_checkpoint_own
             ):
                 warn(
+                    "local_best_checkpoint",
                     'ModelCheckpoint: best_model_path and ckpt_path="best" may give this '
                     "client's own model, not the global one. Test and save the module as fit "
-                    "leaves it, and set checkpoint.best for the best global model"
+                    "leaves it, and set checkpoint.best for the best global model",
                 )
                 return
 

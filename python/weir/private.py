@@ -58,8 +58,9 @@ class _FailedItems:
         if is_fatal:
             raise error
         warn(
+            "item_error",
             f"item {index} raised {type(error).__name__}: {error}; it counts as zero "
-            f"(errors in this round: {self._count})"
+            f"(errors in this round: {self._count})",
         )
 
 

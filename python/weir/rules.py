@@ -234,10 +234,11 @@ class Combiner:
         if not self._has_announced_calls:
             self._has_announced_calls = True
             warn(
+                "rule_called_twice",
                 f"with_statistics is not set on {describe_function(self._rule)}, so it is called "
                 "twice for each version: without the model's statistics, to compute the "
                 "parameters, and then with them. For one call, set it to True (the whole model) "
-                "or False (only the parameters)"
+                "or False (only the parameters)",
             )
 
     def _warn_of_averaging(self, error: Exception) -> None:
@@ -264,9 +265,10 @@ class Combiner:
         if isinstance(updates, _WatchedUpdates) and updates.is_discounted_twice():
             self._has_announced_discount = True
             warn(
+                "double_discount",
                 f"staleness.kind {discount} has already discounted the weights that "
                 f"{describe_function(self._rule)} reads beside the staleness: if the rule has its "
-                "own discount, set staleness.kind to constant"
+                "own discount, set staleness.kind to constant",
             )
         return self._check_result(answer, window.model)
 

@@ -142,9 +142,11 @@ class ArrayModel:
             if lost > (step / 2 if version == 0 else max(_MAX_ROUNDING, step / 1000)):
                 self._float64_names = []
                 warn(
+                    "precision_lost",
                     f"{name} is float64, but is sent as float32, which loses {lost:.2g} of a "
                     f'change of {step:.2g}: set dtype = "float64" in the trainer, and '
-                    "problem.dtype: float64"
+                    "problem.dtype: float64",
+                    name,
                 )
                 return
 
@@ -168,7 +170,10 @@ def read_statistics(trainer: Trainer, names: Collection[str], rules: int) -> lis
     """
     patterns = _list_patterns(trainer.statistics) if rules in semantics.MARKED_STATISTICS else []
     if patterns and not any(_match_names(pattern, names) for pattern in patterns):
-        warn(f"{_explain_mismatch(patterns[0], names)}. No tensor is marked as a statistic")
+        warn(
+            "no_statistics",
+            f"{_explain_mismatch(patterns[0], names)}. No tensor is marked as a statistic",
+        )
         return []
     return patterns
 

@@ -17,7 +17,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from weir._protocol.layout import Layout
-from weir._protocol.notices import UnsupportedError, take_warning
+from weir._protocol.notices import UnsupportedError, take_findings, take_warning
 from weir._protocol.wire import Wire
 from weir.trainer import Report
 
@@ -54,6 +54,8 @@ class Connection:
         )
 
     def _send(self, state: bytes = b"", **message: Any) -> None:
+        if "slot" in message and (findings := take_findings()):
+            message["findings"] = findings
         if self.wire is not None:
             self.wire.send(state, **message)
 
@@ -121,6 +123,8 @@ class Connection:
             fields["metrics"] = _encode_metrics(report.metrics)
         if warning := take_warning():
             fields["warning"] = warning
+        if findings := take_findings():
+            fields["findings"] = findings
         # This is the only frequent message, so it is formatted by hand: json takes twice as long.
         more = f"{json.dumps(fields)[1:-1]}," if fields else ""
         if report.loss is not None:  # 0 would look like a perfect loss

@@ -7,7 +7,10 @@ import sys
 from collections import deque
 from typing import Any
 
+# Warnings that weir has not been told of. Releases before 0.8.0 read only the texts.
+_findings: dict[tuple[str, str], str] = {}
 _pending: deque[str] = deque(maxlen=16)
+_MAX_FINDINGS = 256
 
 
 class UnsupportedError(RuntimeError):
@@ -21,15 +24,32 @@ class ClientFinishedError(Exception):
     """Raised in a round for a client that has nothing left to train. The client leaves the run."""
 
 
-def warn(text: str) -> None:
+def warn(kind: str, text: str, subject: str = "") -> None:
     """Writes a warning into the trainer's log, and has weir show it after this round.
 
     Args:
+        kind: A stable name for the problem, in lower case with underscores.
         text: The warning.
+        subject: What it is about, such as a tensor. weir shows one warning for each kind and
+            subject.
 
     """
     print(f"warning: {text}", file=sys.stderr)
     _pending.append(text)
+    if len(_findings) < _MAX_FINDINGS:
+        _findings.setdefault((kind, subject), text)
+
+
+def take_findings() -> list[dict[str, str]]:
+    """Returns the warnings since the last call, in the form of the protocol's `findings`."""
+    keys = list(_findings)  # another thread may add one meanwhile
+    return [{"kind": key[0], "subject": key[1], "text": _findings.pop(key)} for key in keys]
+
+
+def forget_warnings() -> None:
+    """Drops the warnings that weir has not been told of."""
+    _findings.clear()
+    _pending.clear()
 
 
 def take_warning() -> str:

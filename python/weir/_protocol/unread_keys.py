@@ -104,14 +104,16 @@ class UnreadKeys:
         if "local.lr_changes" in unread:
             unread.remove("local.lr_changes")
             warn(
+                "rate_change_unused",
                 "local.lr_changes: the new learning rate is unused: the program did not read "
                 'local["lr"] of its first round, and weir does not scale its optimiser: '
-                "read the rate in every round (docs/resume.md)"
+                "read the rate in every round (docs/resume.md)",
             )
         if unread:
             warn(
+                "unread_keys",
                 f"{', '.join(unread)}: set in the config, but not read by the trainer up to the "
-                "end of its first round: use the value (docs/trainers.md), or remove the key"
+                "end of its first round: use the value (docs/trainers.md), or remove the key",
             )
 
 

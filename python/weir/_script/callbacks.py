@@ -58,7 +58,10 @@ def add_default_evaluation(
             has_failed = True
             traceback.print_exception(error)
             run._evaluator.stop_watching()
-            warn(f"evaluate: the trainer's validation has failed ({error!r}): pass evaluate")
+            warn(
+                "validation_failed",
+                f"evaluate: the trainer's validation has failed ({error!r}): pass evaluate",
+            )
             return {}, 0
         numbers = {
             name_metric(name): float(value)

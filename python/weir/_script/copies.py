@@ -88,8 +88,9 @@ class EvaluationWatch:
     def _warn(self, what: str) -> None:
         self.stop()
         warn(
+            "evaluates_copy",
             f"evaluate {what}, so its metrics are not those of the run's model. Evaluate that "
-            "model, and not a copy such as an EMA; or share the copy: docs/train-pytorch.md"
+            "model, and not a copy such as an EMA; or share the copy: docs/train-pytorch.md",
         )
 
 
@@ -138,9 +139,10 @@ class EarlyCopies:
         copies = (copy for reference in self._copies if (copy := reference()) is not None)
         if not self._has_initial_values(self._probe) and any(map(self._has_initial_values, copies)):
             warn(
+                "copy_lacks_start",
                 "problem.start is loaded in attach, so a copy that the script has made before, "
                 "such as an EMA or DPO's reference model, lacks it. Make the copy after attach, "
-                "or load the trained model in the script, in place of problem.start"
+                "or load the trained model in the script, in place of problem.start",
             )
 
     def _has_initial_values(self, tensor: torch.Tensor) -> bool:

@@ -57,8 +57,9 @@ class Ending:
         self._first_undone_at = self._first_undone_at or time.monotonic()
         if time.monotonic() - self._first_undone_at > _MAX_UNDONE_SECONDS:
             warn(
+                "script_terminated",
                 f"terminated a script that still trained {_MAX_UNDONE_SECONDS:.0f} s after the "
-                "run, so the code after its loop has not run: leave the loop when run.over is true"
+                "run, so the code after its loop has not run: leave the loop when run.over is true",
             )
             sys.exit()
 

@@ -85,8 +85,9 @@ class ExitHandler:
             if self._job.has_lost_group:
                 raise UnsupportedError("finish: call run.finish() before destroy_process_group")
             warn(
+                "finish_not_called",
                 "finish: the script has ended before the run, so a model that it has saved or "
-                "tested is its own, not the global one: call run.finish() after the training loop"
+                "tested is its own, not the global one: call run.finish() after the training loop",
             )
             self._rounds.finish_training()
         except Exception as error:

@@ -81,8 +81,9 @@ class HeldWeights:
             if (now - sent).norm() < 2 * step and (now - self._loaded).norm() > 5 * step:
                 self._rounds = _CHECKED_ROUNDS
                 warn(
+                    "global_model_overwritten",
                     f"optimizer {self._name} has overwritten the global model with weights of its "
-                    "own, so this client ignores the others: let it step the model's parameters"
+                    "own, so this client ignores the others: let it step the model's parameters",
                 )
             self._loaded, self._recent = None, []
         self._recent = [*self._recent[-1:], now]
@@ -101,8 +102,9 @@ class HeldWeights:
                 distance = (to_local(value).to(weights) - weights).norm()
                 if distance < _MAX_NEAR_DISTANCE * weights.norm():
                     warn(
+                        "optimizer_keeps_weights",
                         f"optimizer {type(optimizer).__name__} keeps weights in its state {key!r}, "
-                        "which do not follow the global model, and may pull a client back"
+                        "which do not follow the global model, and may pull a client back",
                     )
 
 

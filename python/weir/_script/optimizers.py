@@ -100,9 +100,10 @@ class Optimizers:
         trained = (p for optimizer in optimizers for p in _parameters(optimizer) if p.requires_grad)
         if shapes := [tuple(p.shape) for p in trained if id(p) not in self._module.index.paths]:
             warn(
+                "parameters_outside_model",
                 f"attach: the optimiser trains {len(shapes)} parameters outside the model, such as "
                 f"one of the shape {shapes[0]}. They are neither averaged nor saved: to share "
-                "them, attach a module that holds them too"
+                "them, attach a module that holds them too",
             )
 
     def list_active(self) -> list[Any]:
@@ -354,8 +355,9 @@ class Schedule:
         if has_scheduler and not is_scheduled and not self._warned:
             self._warned = True
             warn(
+                "schedule_not_applied",
                 'local.schedule: the script changes its rate after reading run.local["lr"], so '
-                "weir does not apply the schedule: state it with attach(apply_schedule=...)"
+                "weir does not apply the schedule: state it with attach(apply_schedule=...)",
             )
         return False
 

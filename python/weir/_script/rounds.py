@@ -133,8 +133,9 @@ class Rounds:
         self.has_finished = True
         if self.number == 1 and not self.steps_taken and not self._optimizers.steps:
             warn(
+                "no_steps",
                 f"no steps: the script of client {self._options.client} has finished without "
-                "training. If it has loaded an old checkpoint, keep its checkpoints in run.folder"
+                "training. If it has loaded an old checkpoint, keep its checkpoints in run.folder",
             )
         if self._optimizers.steps:
             self._end_round()
@@ -297,10 +298,11 @@ class Rounds:
         """Warns, in a process's first round, if an earlier process had state that is now lost."""
         if record_first_round(round) < round:
             warn(
+                "keep_not_set",
                 f"keep is not set, and the script of client {self._options.client} has started at "
                 f"round {round} with a new optimiser, schedule and data position, unless it has "
                 "loaded a checkpoint itself. To restore them after a restart, pass keep to attach "
-                "or to the callback"
+                "or to the callback",
             )
 
     def _train_from_version(self) -> None:

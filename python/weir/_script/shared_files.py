@@ -40,8 +40,10 @@ def claim_folder(folder: str | os.PathLike[str], option: str) -> None:
             fcntl.flock(held[0], fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             warn(
+                "shared_folder",
                 f"{option} is shared with another process, {_CONSEQUENCE}: "
-                f"set {option}=run.folder, in place of {path}"
+                f"set {option}=run.folder, in place of {path}",
+                option,
             )
 
 
@@ -86,8 +88,9 @@ class SavedFiles:
         if _read_stamp(path) not in (None, own):
             self._has_warned = True
             warn(
+                "shared_file",
                 f"torch.save: another process has overwritten a file of this client, "
-                f"{_CONSEQUENCE}: save into run.folder, in place of {path}"
+                f"{_CONSEQUENCE}: save into run.folder, in place of {path}",
             )
 
     def _follow_own_change(self, event: str, args: tuple[Any, ...]) -> None:

@@ -167,9 +167,10 @@ class Kept:
         given, self._rates_before_load = self._rates_before_load, []
         if given and given != _read_initial_rates(self.objects):
             warn(
+                "rate_restored",
                 "learning rate: the script sets another one than before, but keep has restored the "
                 "old one in the optimiser, so the edit may not apply. Undo it and resume with "
-                "another local.lr"
+                "another local.lr",
             )
 
     def _path(self, name: str, rank: int) -> Path:
@@ -194,7 +195,10 @@ class Kept:
         folder, path = self._folder / name, self._path(name, self._ranks.rank)
         found = self._ranks.gather(path.exists())
         if not any(found):
-            warn(f"{folder} is missing: optimiser, schedule and data position are not restored")
+            warn(
+                "state_missing",
+                f"{folder} is missing: optimiser, schedule and data position are not restored",
+            )
             return False
         if not all(found):
             raise UnsupportedError(

@@ -393,8 +393,10 @@ class Module:
             if id(bound.tensor) not in self.index.paths:
                 self._warned = True
                 warn(
+                    "tensor_replaced",
                     f"{bound.name} was replaced, and the saved model will lack its changes: this "
-                    "run began with an earlier weir version. Start a new run with the current one"
+                    "run began with an earlier weir version. Start a new run with the current one",
+                    bound.name,
                 )
                 return
 

@@ -121,9 +121,10 @@ class FrozenTensors:
             self.personal.add(bound.name)
         else:
             self._warn_once(
+                "frozen_tensor_changed",
                 f"{bound.name} is frozen, but has changed. It is neither synchronised nor saved, "
                 "so evaluations and a Trainer's rounds start from its initial values. To average "
-                "it, name it in `statistics`"
+                "it, name it in `statistics`",
             )
         if initial is None:
             self._uncopied.append(bound)
@@ -141,8 +142,9 @@ class FrozenTensors:
                 raise UnsupportedError(explain_addition(name))
             else:
                 self._warn_once(
+                    "tensor_added",
                     f"{name} was added to the model during the run. It is neither synchronised nor "
-                    "saved, so every round must set it anew"
+                    "saved, so every round must set it anew",
                 )
 
     def _separate_from_trained(self) -> None:
@@ -152,10 +154,10 @@ class FrozenTensors:
             if bound.tensor.data_ptr() in trained:
                 bound.tensor.data = bound.tensor.data.clone()
 
-    def _warn_once(self, text: str) -> None:
+    def _warn_once(self, kind: str, text: str) -> None:
         if not self._warned:
             self._warned = True
-            warn(text)
+            warn(kind, text)
 
 
 def _digest_samples(tensors: list[Bound]) -> str:

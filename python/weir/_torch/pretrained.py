@@ -43,7 +43,7 @@ def describe_config(model: Any, synchronised: Iterable[Any]) -> str:
         if len(text) > _MAX_CONFIG_BYTES:
             raise ValueError(f"it has more than {_MAX_CONFIG_BYTES} bytes")
     except (TypeError, ValueError) as error:  # a config must not end a run that can train
-        warn(f"the model's config is not saved with the model: {error}")
+        warn("config_not_saved", f"the model's config is not saved with the model: {error}")
         return ""
     return text
 
@@ -88,4 +88,7 @@ def export_model(model: Any, tokenizer: Any, folder: str, rank: int = 0) -> None
             tokenizer.save_pretrained(folder)
     except Exception as error:  # the script must still get to its own end
         traceback.print_exception(error)
-        warn(f"export: save_pretrained has failed, so {folder} is incomplete: {error!r}")
+        warn(
+            "export_failed",
+            f"export: save_pretrained has failed, so {folder} is incomplete: {error!r}",
+        )

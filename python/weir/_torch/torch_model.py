@@ -159,8 +159,9 @@ class TorchModel:
         if not self._warned:
             self._warned = True
             warn(
+                "loss_not_finite",
                 "a round's loss is not finite, but its weights are: the update counts without a "
-                "loss. Leave batches that GradScaler skips out of the mean"
+                "loss. Leave batches that GradScaler skips out of the mean",
             )
         return report._replace(loss=None, rms=0.0)
 

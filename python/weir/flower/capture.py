@@ -152,8 +152,9 @@ class HeldServerApp:
 
     def _run_later_strategy(self, strategy: ServerStrategy, loop: Loop) -> Any:
         warn_once(
+            "later_strategy",
             "the app starts another strategy. weir's run and its settings cover only the first: "
-            "the others run as in Flower, in one process, and are not recorded"
+            "the others run as in Flower, in one process, and are not recorded",
         )
         direct, self._is_in_loop = DirectLoop(self._project, self.client_states), True
         try:

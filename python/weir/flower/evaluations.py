@@ -64,8 +64,10 @@ class Evaluations:
         for name, mean in e.means.items():
             if mean and math.isclose(e.aggregated.get(name, 0), 100 * mean, rel_tol=0.5):
                 warn_once(
+                    "metric_in_percent",
                     f"{name}: the strategy returns about 100 times the clients' mean, so this "
-                    f"column and its stop.target are in percent. {_OWN_PREFIX}{name} has the mean"
+                    f"column and its stop.target are in percent. {_OWN_PREFIX}{name} has the mean",
+                    name,
                 )
 
     def add_replies(self, version: int, replies: list[Reply]) -> None:

@@ -57,7 +57,10 @@ def finish_app(folder: str) -> None:
     try:
         result = strategy.make_result(model, rounds, seconds)
     except KeyError as key:  # the app must still get its model
-        warn(f"the result lacks the clients' metrics: the app needs {key}, which was not recorded")
+        warn(
+            "result_lacks_metrics",
+            f"the result lacks the clients' metrics: the app needs {key}, which was not recorded",
+        )
         central = {n: RoundMetrics([], [], round.central) for n, round in rounds.items()}
         result = strategy.make_result(model, central, seconds)
     if schedule.configure(strategy.fork(), "train", 1, model).get(0) != before:

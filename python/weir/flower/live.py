@@ -191,7 +191,9 @@ def _keep_matching(arrays: Arrays, model: Arrays, source: str) -> Arrays:
     matching = {n: a for n, a in arrays.items() if n in model and a.shape == model[n].shape}
     if not _has_same_shapes(arrays, model):
         warn_once(
+            "other_arrays",
             f"{source} has other arrays than the initial model. The app gets them unchanged, but "
-            "weir's model file and byte counts cover only the initial model's"
+            "weir's model file and byte counts cover only the initial model's",
+            source,
         )
     return model | matching

@@ -151,9 +151,10 @@ class LiveLoop:
             messages = list(configure(*args, **named) or [])
         if len(messages) < self._client_count and not (settings.exact and settings.trains_all):
             warn_once(
+                "clients_left_out",
                 f"{self._strategy.name} leaves out clients that weir may draw, whose rounds then "
                 "change nothing. To follow the strategy, run it synchronously without compression, "
-                "with clients.concurrency equal to clients.count"
+                "with clients.concurrency equal to clients.count",
             )
         return messages
 
@@ -183,14 +184,20 @@ class LiveLoop:
     def _call_clients(self, messages: list[Any]) -> list[Any]:
         about, results = messages[0].metadata, self.clients.call_all(messages, self._model)
         if self.clients.has_lost_changes:
-            warn_once("context.state: an asynchronous run does not keep changes by an evaluation")
+            warn_once(
+                "state_not_kept",
+                "context.state: an asynchronous run does not keep changes by an evaluation",
+            )
         if about.message_type.startswith("evaluate"):
             read = self._strategy.reader.read_reply
             replies = [read("evaluate", c, r.content) for c, r in results if not r.error]
             self.evaluations.add_replies(self._rounds.version, replies)
         for _, result in results:
             if result.error and "function registered" not in result.error:
-                warn_once(f"a ClientApp has failed in {about.message_type}: {result.error}")
+                warn_once(
+                    "client_app_failed",
+                    f"a ClientApp has failed in {about.message_type}: {result.error}",
+                )
         return [to_reply(client, result, about) for client, result in results]
 
     def _to_replies(

@@ -26,14 +26,16 @@ _HIGHER_IS_BETTER = re.compile(r"acc|auc|f1|precision|recall|iou|dice|score|r2",
 
 
 @cache
-def warn_once(text: str) -> None:
+def warn_once(kind: str, text: str, subject: str = "") -> None:
     """Shows a warning, unless this process has shown it before.
 
     Args:
+        kind: See `warn`.
         text: The warning.
+        subject: See `warn`.
 
     """
-    warn(text)
+    warn(kind, text, subject)
 
 
 def column_name(name: str) -> str:
@@ -64,7 +66,9 @@ def to_columns(metrics: Mapping[str, Any], *, warns: bool = False) -> dict[str, 
                 columns[column] = float(item)
             elif item is not None and warns:
                 warn_once(
-                    f"{name} is not a number: it is neither recorded nor given to the strategy"
+                    "metric_not_number",
+                    f"{name} is not a number: it is neither recorded nor given to the strategy",
+                    name,
                 )
     return columns
 

@@ -45,7 +45,7 @@ class AppTrainer(Trainer):
                 f"{settings['rounds']}: start the run from the app's folder"
             )
         for note in self.server.notes:
-            warn_once(note)
+            warn_once("app_note", note, note)
         self._columns = settings["metrics"] or self.find_metrics()
         self.metrics = rank_directions([*self._columns["central"], *self._columns["clients"]])
         self.prepare(self._project, strategy.is_weighted_mean())
@@ -155,7 +155,10 @@ class AppTrainer(Trainer):
         metrics = {name: value for name, value in reply.metrics.items() if math.isfinite(value)}
         rms, ess = metrics.pop("weir_rms", 0.0), metrics.pop("weir_ess", 0.0)
         if len(metrics) > _MAX_REPORTED_METRICS:
-            warn_once(f"metrics: only the first {_MAX_REPORTED_METRICS} of a reply are recorded")
+            warn_once(
+                "too_many_metrics",
+                f"metrics: only the first {_MAX_REPORTED_METRICS} of a reply are recorded",
+            )
             metrics = dict(list(metrics.items())[:_MAX_REPORTED_METRICS])
         losses = [n for n in ("train_loss", "loss", *metrics) if n in metrics and "loss" in n]
         loss = metrics[losses[0]] if losses else None
@@ -182,7 +185,9 @@ class AppTrainer(Trainer):
         before = client.state.get(_STATE_KEY, np.empty(0, np.uint8))
         reply = self._call("evaluate", round, client, sampled[client.id])
         if not np.array_equal(before, client.state.get(_STATE_KEY, before)):
-            warn_once("context.state: changes made during evaluation are not kept")
+            warn_once(
+                "state_not_kept", "context.state: changes made during evaluation are not kept"
+            )
         if not reply.examples:
             return metrics, examples
         return metrics | self._to_record("clients", reply.metrics, round), reply.examples
@@ -213,7 +218,9 @@ class AppTrainer(Trainer):
         for name in values.keys() - columns.values():
             print(f"round {round}: {name} = {values[name]}")
             warn_once(
-                f"{name} is only in the trainer's log: the first evaluation lacked this metric"
+                "metric_not_recorded",
+                f"{name} is only in the trainer's log: the first evaluation lacked this metric",
+                name,
             )
         return {column: values.get(name) for column, name in columns.items()}
 
