@@ -261,12 +261,24 @@ func printStartNote(term console.Terminal, l *launch.Launch) {
 
 func hasEnded(s record.Summary) bool { return ending.Reason(s.StoppedBy).IsFinal() }
 
-type launchWaitCmd struct{ launchFetchCmd }
+type launchWaitCmd struct {
+	launchFetchCmd
+	Client *uint32 `placeholder:"N" help:"Also show what the script of this client prints."`
+}
 
 // Run waits for the end of a run or a sweep, and fetches its results.
 func (c *launchWaitCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
-		return c.reportOutcome(ctx, term, l, b, l.Wait(ctx, term, b, formatLaunchProgress))
+		stopFollowing := func() {}
+		if c.Client != nil {
+			var err error
+			if stopFollowing, err = followScript(ctx, term, l.Dir, *c.Client); err != nil {
+				return err
+			}
+		}
+		outcome := l.Wait(ctx, term, b, formatLaunchProgress)
+		stopFollowing()
+		return c.reportOutcome(ctx, term, l, b, outcome)
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"weir/cli/console"
@@ -76,7 +77,7 @@ const launchLogInterval = 3 * time.Second
 // mirrorLogs returns a function that updates the logs in dir, and reports whether more will come.
 func (w launchWatcher) mirrorLogs(ctx context.Context, term console.Terminal, dir string) func() (bool, error) {
 	var lastCopy time.Time
-	hasWarned := false
+	hasWarned, output := false, launch.OutputMirror{}
 	return func() (bool, error) {
 		if time.Since(lastCopy) < launchLogInterval {
 			return true, nil
@@ -88,6 +89,7 @@ func (w launchWatcher) mirrorLogs(ctx context.Context, term console.Terminal, di
 		}
 		if err == nil {
 			err = w.backend.CopyLogs(ctx, filepath.Join(dir, "logs"))
+			output.CopyNew(ctx, w.launch, w.backend, filepath.Join(dir, "logs"))
 		}
 		if lastCopy = time.Now(); errors.As(err, new(*launch.MissingResults)) {
 			if !hasWarned && ctx.Err() == nil {
@@ -97,4 +99,38 @@ func (w launchWatcher) mirrorLogs(ctx context.Context, term console.Terminal, di
 		}
 		return s.Stage == launch.Running, err
 	}
+}
+
+// scriptPollInterval is the time between two readings of a followed script's output.
+const scriptPollInterval = time.Second
+
+// followScript prints in the background what the script of one client of a launch prints. The function
+// stop prints the rest, and returns when nothing more is written.
+func followScript(ctx context.Context, term console.Terminal, launchDir string, client uint32) (stop func(), err error) {
+	w, err := newLaunchWatcher(launchDir, term) // a backend serves one goroutine
+	if err != nil {
+		return nil, err
+	}
+	follower, err := launch.NewScriptFollower(w.launch, client)
+	if err != nil {
+		w.Close()
+		return nil, err
+	}
+	stopping, stopped := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(stopped)
+		defer w.Close()
+		for isLast := false; !isLast && ctx.Err() == nil; {
+			select {
+			case <-stopping:
+				isLast = true
+			case <-time.After(scriptPollInterval):
+			}
+			_ = follower.PrintNew(ctx, w.backend, term.Out) // the wait names a machine that does not answer
+		}
+	}()
+	return sync.OnceFunc(func() {
+		close(stopping)
+		<-stopped
+	}), nil
 }

@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,14 +14,15 @@ import (
 	"unicode"
 
 	"weir/cli/console"
+	"weir/cli/internal/launch"
 	"weir/cli/internal/remote"
 	"weir/internal/dirlock"
 	"weir/internal/logline"
 )
 
 type logsCmd struct {
-	Dir     string   `arg:"" name:"run" help:"Folder of a launch, or of a run of weir up or scripts/cluster collect, or the address of a submitted run, such as team:17."`
-	Members []string `arg:"" optional:"" name:"member" help:"Show only these nodes and workers, such as node-1 worker-2."`
+	Dir     string   `arg:"" name:"run" help:"Folder of a launch or of a run, or the address of a submitted run, such as team:17."`
+	Members []string `arg:"" optional:"" name:"member" help:"Show only these nodes, workers and trainers, such as node-1 worker-2 trainer-0."`
 	Follow  bool     `short:"f" help:"Keep printing new lines until the run finishes."`
 
 	isMirrored bool // the run belongs to a service or a launch, so its logs may appear later
@@ -28,10 +31,14 @@ type logsCmd struct {
 func (logsCmd) Help() string {
 	return `Merges the logs of the nodes and workers by time. Each line begins with the name of its process.
 
+What a script prints has no times, and comes first. Its name is trainer-N, after its worker's if it has one. With
+problem.isolate, N is the client.
+
 Examples:
 
   weir logs runs/quickstart-1
   weir logs launches/train
+  weir logs launches/train trainer-0 --follow
   weir logs runs/quickstart-1 node-1 node-2 --follow`
 }
 
@@ -77,7 +84,7 @@ func (c *logsCmd) Run(ctx context.Context, term console.Terminal) error {
 	for {
 		working, err := works() // checked before reading, so that the last read misses nothing
 		if err == nil {
-			logs, err = c.openNewLogs(logs)
+			logs, err = c.openNewLogs(logs, c.Follow && working)
 		}
 		if err != nil {
 			return ignoreCanceled(err)
@@ -88,7 +95,7 @@ func (c *logsCmd) Run(ctx context.Context, term console.Terminal) error {
 		}
 		last := !c.Follow || !working
 		for l := nextLogByTime(logs, last); l != nil; l = nextLogByTime(logs, last) {
-			fmt.Fprintf(out, "%-*s  %s\n", width, l.name, strings.Map(maskControlRune, strings.TrimRight(l.line, "\r\n")))
+			fmt.Fprintf(out, "%-*s  %s\n", width, l.name, strings.Map(maskControlRune, l.formatLine()))
 			l.line = ""
 		}
 		if err := out.Flush(); err != nil || last {
@@ -102,45 +109,75 @@ func (c *logsCmd) Run(ctx context.Context, term console.Terminal) error {
 	}
 }
 
+// findLogs returns the paths of a run's logs by their names.
+func findLogs(dir string) map[string]string {
+	paths := map[string]string{}
+	for _, pattern := range []string{"logs/*.log", "trainers/*.log", "logs/*/*.log", "workers/*/trainers/*.log", "files/*/trainers/*.log"} {
+		files, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
+		for _, file := range files {
+			parts := strings.Split(strings.TrimSuffix(file, ".log"), "/")
+			name := parts[1]
+			if parts[0] == "trainers" {
+				name = trainerNamePrefix + name
+			} else if len(parts) > 2 {
+				name += "/" + trainerNamePrefix + parts[len(parts)-1]
+			}
+			paths[name] = filepath.Join(dir, file)
+		}
+	}
+	return paths
+}
+
+const trainerNamePrefix = "trainer-"
+
+// isLogOf reports whether a log is that of a member. A trainer may be named without its worker.
+func isLogOf(name, member string) bool { return name == member || strings.HasSuffix(name, "/"+member) }
+
 // openNewLogs appends the log files that have appeared since the last call.
-func (c *logsCmd) openNewLogs(logs []*processLog) ([]*processLog, error) {
-	paths, err := filepath.Glob(filepath.Join(c.Dir, "logs", "*.log"))
-	if err != nil {
-		return logs, err
-	}
-	var names []string
-	for _, path := range paths {
-		names = append(names, strings.TrimSuffix(filepath.Base(path), ".log"))
-	}
-	if len(paths) == 0 && !c.isMirrored {
+func (c *logsCmd) openNewLogs(logs []*processLog, mayAppear bool) ([]*processLog, error) {
+	paths := findLogs(c.Dir)
+	names := slices.Sorted(maps.Keys(paths))
+	if len(paths) == 0 && !c.isMirrored && !mayAppear {
 		return logs, console.Usagef("%s: has no logs: only runs of weir up have", c.Dir)
 	}
 	for _, m := range c.Members {
-		if !slices.Contains(names, m) && !(c.isMirrored && c.Follow) {
+		isKnown := slices.ContainsFunc(names, func(name string) bool { return isLogOf(name, m) })
+		isAwaited := c.isMirrored && c.Follow || mayAppear && strings.Contains(m, trainerNamePrefix)
+		if !isKnown && !isAwaited {
 			return logs, console.Usagef("%s: must be one of %s", m, strings.Join(names, ", "))
 		}
 	}
-	for i, path := range paths {
-		if len(c.Members) > 0 && !slices.Contains(c.Members, names[i]) ||
-			slices.ContainsFunc(logs, func(l *processLog) bool { return l.name == names[i] }) {
+	for _, name := range names {
+		isWanted := len(c.Members) == 0 || slices.ContainsFunc(c.Members, func(m string) bool { return isLogOf(name, m) })
+		if !isWanted || slices.ContainsFunc(logs, func(l *processLog) bool { return l.name == name }) {
 			continue
 		}
-		f, err := os.Open(path)
+		f, err := os.Open(paths[name])
 		if err != nil {
 			return logs, err
 		}
-		logs = append(logs, &processLog{name: names[i], file: f, reader: bufio.NewReader(f)})
+		isTrainer := filepath.Base(filepath.Dir(paths[name])) != "logs"
+		logs = append(logs, &processLog{name: name, file: f, reader: bufio.NewReader(f), isTrainer: isTrainer})
 	}
 	return logs, nil
 }
 
-// processLog reads the log file of one node or worker.
+// processLog reads the log file of one node, worker or trainer.
 type processLog struct {
 	name     string
 	file     *os.File
 	reader   *bufio.Reader
 	line     string // the next line to print, which may be incomplete
 	lineTime time.Time
+
+	isTrainer bool // the lines are the user's, and are not parsed
+}
+
+func (l *processLog) formatLine() string {
+	if l.isTrainer {
+		return launch.DropRedrawnText(l.line)
+	}
+	return strings.TrimRight(l.line, "\r\n")
 }
 
 // readLine fills l.line, and reports whether it holds a complete line. With final, which says that
@@ -150,7 +187,7 @@ func (l *processLog) readLine(final bool) bool {
 		more, _ := l.reader.ReadString('\n') //nolint:errcheck // EOF only means that no more is written yet
 		l.line += more
 		// A line without a timestamp, such as a stack trace, keeps the previous time.
-		if entry := logline.Parse(l.line); !entry.Time.IsZero() {
+		if entry := logline.Parse(l.line); !entry.Time.IsZero() && !l.isTrainer {
 			l.line, l.lineTime = entry.Text, entry.Time
 		}
 	}

@@ -75,6 +75,7 @@ func (c *Cluster) Run(ctx context.Context, o Observer) error {
 		if err := os.MkdirAll(filepath.Join(c.Dir, "workers", w.ID), 0o755); err != nil {
 			return err
 		}
+		moveLogs(filepath.Join(c.LogDir(), w.ID), filepath.Join(c.Dir, "workers", w.ID, "trainers")) // an extended run continues them
 	}
 	folders, err := filepath.Abs(filepath.Join(c.Dir, "trainers"))
 	if err != nil {

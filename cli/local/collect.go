@@ -130,12 +130,24 @@ func (c *Cluster) removeProcessFolders() (err error) {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(c.Dir, "nodes", n.ID)))
 	}
 	for _, w := range c.Layout.Workers {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(c.Dir, "workers", w.ID)))
+		dir := filepath.Join(c.Dir, "workers", w.ID)
+		moveLogs(filepath.Join(dir, "trainers"), filepath.Join(c.LogDir(), w.ID))
+		err = errors.Join(err, os.RemoveAll(dir))
 	}
 	for _, name := range []string{"nodes", "workers"} {
 		os.Remove(filepath.Join(c.Dir, name)) //nolint:errcheck // a folder that is not empty stays
 	}
 	return err
+}
+
+// moveLogs moves the trainers' logs between a worker's folder and the run's logs, where they outlast it. A run does not fail for them.
+func moveLogs(from, to string) {
+	names, _ := fs.Glob(os.DirFS(from), "*.log") // the pattern is valid
+	for _, name := range names {
+		if os.MkdirAll(to, 0o777) == nil {
+			_ = os.Rename(filepath.Join(from, name), filepath.Join(to, name))
+		}
+	}
 }
 
 // checkNodeModelsMatch checks that all nodes that finished the run have the same model.

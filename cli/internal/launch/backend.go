@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"weir/cli/console"
@@ -30,6 +31,8 @@ type Backend interface {
 	Fetch(ctx context.Context, dir string, stage Stage) error
 	// CopyLogs appends the new part of each process's log to dir/ID.log.
 	CopyLogs(ctx context.Context, dir string) error
+	// RunInWorkerFolder runs a POSIX shell script in a worker's --dir. It does nothing if that is not there, or not mounted.
+	RunInWorkerFolder(ctx context.Context, worker string, out io.Writer, script string) error
 	// Scale changes the workers. Clients keep their state.
 	Scale(ctx context.Context, r Resize) error
 	// HasState reports whether Delete would destroy anything that the run has stored.

@@ -170,6 +170,20 @@ func (k *backend) CopyLogs(ctx context.Context, dir string) error {
 	return k.fetchLogs(ctx, o, dir)
 }
 
+// RunInWorkerFolder implements launch.Backend. Only a running pod has the worker's claim.
+func (k *backend) RunInWorkerFolder(ctx context.Context, worker string, out io.Writer, script string) error {
+	o, err := k.observeLaunch(ctx)
+	if err != nil {
+		return err
+	}
+	running := o.selectPodsOf(worker).selectReachable()
+	if len(running) == 0 {
+		return nil
+	}
+	return k.runKubectl(ctx, nil, out, "exec", running[0].Metadata.Name, "--container="+mainContainer, "--stdin=false", "--",
+		"sh", "-c", "cd "+podState+" || exit; "+script)
+}
+
 // fetchLogs extends a log for each node and each Job, from all its pods that have started and still
 // exist.
 func (k *backend) fetchLogs(ctx context.Context, o observation, dir string) error {

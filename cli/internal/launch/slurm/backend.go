@@ -196,6 +196,11 @@ func (s *backend) CopyLogs(_ context.Context, dir string) error {
 	return nil
 }
 
+// RunInWorkerFolder implements launch.Backend.
+func (s *backend) RunInWorkerFolder(ctx context.Context, worker string, out io.Writer, script string) error {
+	return launch.RunProgram(ctx, nil, nil, out, "sh", "-c", `cd "$0" 2>/dev/null || exit 0; `+script, s.JoinPath(launch.StateFolder, worker))
+}
+
 // ControlRun implements launch.Backend.
 func (s *backend) ControlRun(ctx context.Context, command ...string) error {
 	jobs, err := s.listJobs(ctx)

@@ -288,6 +288,17 @@ func (s *backend) CopyLogs(ctx context.Context, dir string) error {
 	return launch.WrapMissing(s.newHosts(s.layout).copyLogs(ctx, processes, dir))
 }
 
+// RunInWorkerFolder implements launch.Backend.
+func (s *backend) RunInWorkerFolder(ctx context.Context, worker string, out io.Writer, script string) error {
+	h := s.newHosts(s.layout)
+	for _, p := range s.listHostProcesses() {
+		if p.ID == worker && !slices.Contains(s.LostMachines, p.Machine) {
+			return h.runRemotely(ctx, p.Machine, nil, out, fmt.Sprintf("(cd %s/%s/%s 2>/dev/null || exit 0; %s)", h.Dir, h.runDir, worker, script))
+		}
+	}
+	return nil
+}
+
 // Scale implements launch.Backend.
 func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 	resized, moves, err := s.planMachines(r)
