@@ -41,6 +41,8 @@ linters:
             - "**/internal/classify/*.go"
             - "**/internal/prefetch/*.go"
             - "**/internal/ending/*.go"
+            - "**/internal/finding/*.go"
+            - "**/internal/diagnose/*.go"
             - "**/internal/semantics/*.go"
             - "**/internal/updatememory/*.go"
             - "**/internal/wire/*.go"

@@ -33,6 +33,8 @@ type coordinatorCmd struct {
 	Stay   bool   `help:"Keep serving the run's pages after it finishes, until Ctrl-C or SIGTERM. Useful where finished processes are restarted, as on Kubernetes."`
 	Resume bool   `help:"Apply this config's stop conditions to the run in --dir, and resume it if it has finished or failed. Pass it to all nodes together."`
 	Record string `placeholder:"frames" enum:",frames" default:"" help:"Record the whole log, for weir replay. The only value is frames."`
+
+	RestartsWorkers bool `hidden:"" help:"A supervisor starts every worker again that has exited, as weir up does."`
 }
 
 func (coordinatorCmd) Help() string {
@@ -63,7 +65,7 @@ func (c *coordinatorCmd) Run(ctx context.Context, term console.Terminal) error {
 	node := coordinator.Config{
 		Node: c.ID, Dir: c.Dir, Data: c.Data, Run: coordinator.InheritFromFolder(cfg, c.Dir), Written: &cfg,
 		Workers: cluster.Workers, Subjects: transport.NewSubjects(cluster.Run), Shared: cluster.NATS.URL != "",
-		RecordFrames: c.Record == "frames", Stay: c.Stay, Resume: c.Resume, AwaitsWorkers: c.Job,
+		RecordFrames: c.Record == "frames", Stay: c.Stay, Resume: c.Resume, AwaitsWorkers: c.Job, RestartsWorkers: c.RestartsWorkers,
 		Log: c.newLogger(term.Err, c.JSONLog), OwnProcess: true,
 	}
 	logDescription(node.Log, node.Run)

@@ -212,7 +212,7 @@ func collectFetched(term console.Terminal, l *launch.Launch, out string, stage l
 		fmt.Fprintf(term.Err, "weir: warning: %s missed the end of the run, so clients/ has the states of the last rounds there\n",
 			words.ShortList(late))
 	}
-	return cmp.Or(err, copyCodeRecord(l.Dir, incoming), (&nodesCollectCmd{Dir: out}).collect(term))
+	return cmp.Or(err, copyCodeRecord(l.Dir, incoming), (&nodesCollectCmd{Dir: out, shown: l.ShownFindings()}).collect(term))
 }
 
 // reportOutcome fetches the results of a launch whose wait has ended with outcome, and returns why the
@@ -228,11 +228,10 @@ func (c *launchFetchCmd) reportOutcome(
 	}
 	out, err := c.fetchResults(ctx, term, l, b, stage)
 	printStartNote(term, l)
-	scope := launch.WholeLog
-	if l.IsUpdated && outcome == nil && adviseAfterFailedLaunch(l) == "" {
-		scope = launch.SinceLastStart
+	launch.PrintTrainerErrors(term.Err, out, chooseLogScope(l, out, outcome))
+	if l.IsPrivate {
+		launch.PrintLoggedFindings(term.Err, out, l.ShownFindings(), false)
 	}
-	launch.PrintTrainerErrors(term.Err, out, scope)
 	if err != nil || l.Traits().Subject == launch.Sweep {
 		return errors.Join(outcome, err)
 	}
@@ -251,6 +250,20 @@ func (c *launchFetchCmd) reportOutcome(
 		fmt.Fprintln(term.Err, "weir: "+advice)
 	}
 	return cmp.Or(checkRunResult(loaded.Summary), outcome)
+}
+
+// chooseLogScope returns the part of the logs whose errors still matter when a run has ended with outcome.
+func chooseLogScope(l *launch.Launch, out string, outcome error) launch.LogScope {
+	summary, _, _ := record.ReadSummary(out) // the caller reports an error
+	switch {
+	case outcome != nil || checkRunResult(summary) != nil || !hasEnded(summary):
+		return launch.WholeLog
+	case len(summary.DepartedClients) == 0:
+		return launch.WarningsSinceLastStart
+	case l.IsUpdated:
+		return launch.SinceLastStart
+	}
+	return launch.WholeLog
 }
 
 func printStartNote(term console.Terminal, l *launch.Launch) {

@@ -44,7 +44,7 @@ Example:
 
 // Run writes a launch. A command line that release 0.5.0 accepted writes the files that it did.
 func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
-	slots, err := c.readHostFile()
+	slots, err := c.readHostFile(term)
 	if err != nil {
 		return err
 	}
@@ -52,13 +52,17 @@ func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
 		fmt.Fprintf(term.Err, "weir: warning: %q counts as a machine; to read the file of that name, put --hostfile before it\n", c.Machines[0])
 	}
 	if c.Nodes == 0 {
-		if c.Nodes = 1; len(c.Machines) >= 3 {
+		c.Nodes = 1
+		if len(c.Machines) >= 3 {
 			c.Nodes = 3
 		}
 	}
 	machines, err := ssh.ResolveMachines(ctx, launch.RunProgram, c.Machines, c.Nodes)
 	if err != nil {
 		return err
+	}
+	if warning := ssh.CheckAddresses(machines, c.Nodes); warning != "" {
+		fmt.Fprintln(term.Err, "weir: warning: "+warning)
 	}
 	for i, n := range slots {
 		machines[i].Slots = n
@@ -78,7 +82,7 @@ func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
 }
 
 // readHostFile sets the machines if a file names them, and returns their slots.
-func (c *launchSSHCmd) readHostFile() (slots []int, err error) {
+func (c *launchSSHCmd) readHostFile(term console.Terminal) (slots []int, err error) {
 	if (c.Hostfile == "") == (len(c.Machines) == 0) {
 		return nil, console.Usagef("name the machines either after the config or with --hostfile")
 	}
@@ -95,6 +99,9 @@ func (c *launchSSHCmd) readHostFile() (slots []int, err error) {
 	}
 	for _, e := range entries {
 		c.Machines, slots = append(c.Machines, e.Destination), append(slots, e.Slots)
+		if e.MayMeanPort {
+			fmt.Fprintf(term.Err, "weir: warning: %s gets %d slots, not that port: a port belongs in ~/.ssh/config\n", e.Destination, e.Slots)
+		}
 	}
 	return slots, nil
 }
@@ -118,6 +125,9 @@ func settleSlots(term console.Terminal, cfg config.Config, s launch.Spec) {
 func (c *launchSSHCmd) writeLaunch(term console.Terminal, machines []launch.Machine) (err error) {
 	if c.Port < 0 || c.Port > math.MaxUint16-3 {
 		return console.Usagef("--port %d: must be between 1 and %d", c.Port, math.MaxUint16-3)
+	}
+	if err := ssh.CheckDistinctNodes(machines, c.Nodes); err != nil {
+		return err
 	}
 	s := launch.Spec{Kind: launch.SSHRun, Nodes: c.Nodes, Data: c.Data, Machines: machines, FirstPort: c.Port}
 	if s.Environment, err = c.newEnvironment(); err != nil {

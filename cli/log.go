@@ -7,8 +7,8 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"weir/cli/internal/display"
-	"weir/coordinator"
 	"weir/internal/capacity"
+	"weir/internal/finding"
 	"weir/internal/supervise"
 	"weir/worker"
 )
@@ -40,7 +40,7 @@ func (f logFlags) newLogger(out io.Writer, asJSON bool) *zap.Logger {
 }
 
 // supervisorEventCore is a zapcore.Core that reports the log entries that a supervisor acts on as
-// structured events: the errors of a trainer, what a large run needs, and errors caused by a full disk.
+// structured events: findings, the errors of a trainer, what a large run needs, and errors caused by a full disk.
 type supervisorEventCore struct {
 	zapcore.LevelEnabler
 	reportEvent func(supervise.Event)
@@ -60,12 +60,18 @@ func (c supervisorEventCore) Check(entry zapcore.Entry, checked *zapcore.Checked
 // Write implements zapcore.Core.
 func (c supervisorEventCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 	var cause error
+	var found *finding.Finding
 	for _, f := range fields {
 		if err, ok := f.Interface.(error); ok && f.Type == zapcore.ErrorType {
 			cause = err
 		}
+		if label, ok := f.Interface.(finding.Label); ok {
+			found = &label.Finding
+		}
 	}
-	if entry.LoggerName == worker.TrainerLogName {
+	if found != nil {
+		c.reportEvent(supervise.Event{Kind: supervise.Found, Message: entry.Message, Finding: found})
+	} else if entry.LoggerName == worker.TrainerLogName {
 		e := supervise.Event{Kind: supervise.TrainerError, Message: entry.Message}
 		if cause != nil {
 			e.Error = cause.Error()
@@ -74,9 +80,6 @@ func (c supervisorEventCore) Write(entry zapcore.Entry, fields []zapcore.Field) 
 	}
 	if entry.LoggerName == capacity.LogName {
 		c.reportEvent(supervise.Event{Kind: supervise.Capacity, Message: entry.Message})
-	}
-	if entry.LoggerName == coordinator.SettingsLogName {
-		c.reportEvent(supervise.Event{Kind: supervise.HarmfulSetting, Message: entry.Message})
 	}
 	if supervise.IsDiskFull(cause) {
 		c.reportEvent(supervise.Event{Kind: supervise.DiskFull})

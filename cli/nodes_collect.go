@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"weir/cli/local"
 	"weir/config"
 	"weir/internal/atomicfile"
+	"weir/internal/finding"
 	"weir/record"
 	"weir/transport"
 )
@@ -32,6 +34,8 @@ const (
 
 type nodesCollectCmd struct {
 	Dir string `arg:"" help:"The folder into which scripts/cluster has fetched the results."`
+
+	shown *finding.Shown // those that need no repeating; may be nil
 }
 
 // Run makes a run folder of the files that scripts/cluster has fetched.
@@ -69,8 +73,8 @@ func (c *nodesCollectCmd) collect(term console.Terminal) error {
 		return err
 	}
 	printRecordedDescription(term.Err, &loaded.Summary)
-	for _, warning := range loaded.Summary.Warnings {
-		fmt.Fprintln(term.Err, "warning: "+display.ReplaceUnprintable(warning))
+	for _, warning := range runfolder.ListNewWarnings(&loaded.Summary, cmp.Or(c.shown, new(finding.Shown))) {
+		fmt.Fprintln(term.Err, warning)
 	}
 	state := "is unfinished at"
 	if hasEnded(loaded.Summary) {

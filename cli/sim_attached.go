@@ -19,7 +19,7 @@ func (c *simCmd) hasAttachedTrainer() bool {
 
 // describeMachine returns the simulation's machine, with the program that started weir.
 func (c *simCmd) describeMachine(p *display.Progress) problem.Machine {
-	m := problem.Machine{Data: c.Data, Attached: c.Attach, Print: p.PrintLine}
+	m := problem.Machine{Data: c.Data, Attached: c.Attach, Print: p.PrintLine, ShowSteps: p.ShowSteps}
 	if len(c.Attach) == 2 && !c.hasAttachedTrainer() {
 		m.Attached, m.Functions = nil, &problem.AttachedFunctions{
 			Socket: c.Attach[0], Memory: c.Attach[1], Combines: c.Code["combine"] != "", Selects: c.Code["select"] != "",

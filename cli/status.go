@@ -22,6 +22,7 @@ import (
 	"weir/cli/local"
 	"weir/config"
 	"weir/coordinator/web"
+	"weir/internal/finding"
 	"weir/internal/json"
 	"weir/keys"
 	"weir/service/member"
@@ -263,6 +264,11 @@ func alarmLines(s web.Status) (lines []string) {
 	}
 	for _, text := range toPlainText(s.SlowWorkers) {
 		lines = append(lines, display.ReplaceUnprintable("! "+text))
+	}
+	for _, f := range s.Findings {
+		if isListed := f.Kind.IsAlarm() || f.Kind == finding.Wait || display.IsSlowWorker(f); !isListed {
+			lines = append(lines, "! "+display.FormatFinding(f))
+		}
 	}
 	if s.IsEmulated {
 		lines = append(lines, "times are emulated: the workers take them from the config")

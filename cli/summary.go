@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -74,7 +73,7 @@ func printHeadlineMetrics(out io.Writer, l *record.Loaded) {
 			continue
 		}
 		fmt.Fprintf(out, "  %-19s best %s at version %d, %s %s%s\n",
-			name, console.FormatNumber(m.Best), m.AtBestVersion, final, console.FormatNumber(m.Final), formatRecentMean(m))
+			name, console.FormatNumber(m.Best), m.AtBestVersion, final, console.FormatNumber(m.Final), formatRecentMean(&s, m))
 	}
 	if line := formatClassMetrics(&s); line != "" {
 		fmt.Fprintf(out, "  %-19s %s\n", final+" model", line)
@@ -101,8 +100,8 @@ func printThroughput(out io.Writer, l *record.Loaded) {
 // printSummary prints the results of the run and suggests the next command.
 func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, quiet, asJSON bool) error {
 	s := l.Summary
-	for _, w := range j.ListNewWarnings(&s) {
-		fmt.Fprintf(term.Err, "weir: warning: %s\n", w)
+	for _, w := range runfolder.ListNewWarnings(&s, &j.Shown) {
+		fmt.Fprintf(term.Err, "weir: %s\n", w)
 	}
 	if asJSON {
 		text, err := os.ReadFile(filepath.Join(j.Dir, "summary.json"))
@@ -260,14 +259,14 @@ func formatCompression(s *record.Summary) (text string) {
 	return text
 }
 
-// formatRecentMean describes a metric's Last10Mean, unless that has only one evaluation.
-func formatRecentMean(m record.Metric) string {
-	if m.Evaluations < 2 {
+// formatRecentMean describes a metric's Last10Mean, unless that says nothing.
+func formatRecentMean(s *record.Summary, m record.Metric) string {
+	if !s.HasRecentMean(m) {
 		return ""
 	}
-	count := strconv.Itoa(m.Evaluations)
-	if m.Evaluations >= 10 {
-		count = "ten"
+	count := "ten"
+	if m.Evaluations < 10 {
+		count = fmt.Sprintf("%d evaluations:", m.Evaluations)
 	}
 	return fmt.Sprintf(", mean of the last %s %s", count, console.FormatNumber(m.Last10Mean))
 }

@@ -22,6 +22,7 @@ import (
 	"weir/internal/atomicfile"
 	"weir/internal/dirlock"
 	"weir/internal/ending"
+	"weir/internal/finding"
 	"weir/internal/semantics"
 	"weir/internal/sourcecode"
 	"weir/problem/learn/dataset"
@@ -116,6 +117,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 	if server != nil { // the nodes and workers inherit it
 		os.Setenv(flower.ServerVariable, server.Plan.Address) //nolint:errcheck // the name is valid
 	}
+	j := &runfolder.Run{Config: r.cfg, Dir: r.dir, DataFlag: c.formatDataFlag(), FlowerServer: server}
 	if !r.cluster.Finished {
 		if err := runfolder.RecordClusterCode(ctx, r.dir, r.cfg, c.Resume != "", p.PrintNotice); err != nil {
 			return err
@@ -123,7 +125,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 		modules := runfolder.NewModuleList(r.cfg, nil)
 		defer modules.Remove()
 		os.Setenv(sourcecode.ModuleListVariable, modules.Path) //nolint:errcheck // the name is valid
-		err = r.cluster.Run(ctx, r.newObserver(p))
+		err = r.cluster.Run(ctx, r.newObserver(p, &j.Shown))
 		err = cmp.Or(err, modules.AmendCode(r.dir, c.Resume != ""))
 	}
 	p.ClearLine()
@@ -143,10 +145,7 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	runfolder.SettleModelBackup(r.dir, checkRunResult(loaded.Summary) == nil, p.PrintNotice)
-	j := &runfolder.Run{
-		Config: r.cfg, Dir: r.dir, DataFlag: c.formatDataFlag(), FlowerServer: server,
-		RerunCommand: display.FormatCommand("up", cmp.Or(c.Config, filepath.Join(r.dir, "config.yaml")), c.Set),
-	}
+	j.RerunCommand = display.FormatCommand("up", cmp.Or(c.Config, filepath.Join(r.dir, "config.yaml")), c.Set)
 	if c.Resume != "" { // the stored config already includes the overrides
 		j.RerunCommand = display.FormatCommand("up", filepath.Join(r.dir, record.ConfigFile), nil)
 	}
@@ -164,10 +163,12 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 }
 
 // newObserver returns the callbacks that show the cluster's notices and progress.
-func (r *clusterRun) newObserver(p *display.Progress) local.Observer {
+func (r *clusterRun) newObserver(p *display.Progress, shown *finding.Shown) local.Observer {
 	announced, data, hasShownGuesses, shownWait := r.Quiet, "", false, ""
 	var attendance display.Attendance
-	return local.Observer{Notice: p.PrintNotice, Status: func(liveURL string, s web.Status) {
+	// A worker shows its failure itself, with the traceback.
+	findings := display.FindingNotices{Shown: shown, Skips: func(kind finding.Kind) bool { return r.Quiet || kind == finding.FailingClient }}
+	return local.Observer{Notice: p.PrintNotice, Shown: shown, Status: func(liveURL string, s web.Status) {
 		if !announced {
 			announced = true
 			p.PrintNotice("the run's live page is " + liveURL + ", and its folder " + r.dir)
@@ -180,15 +181,16 @@ func (r *clusterRun) newObserver(p *display.Progress) local.Observer {
 			hasShownGuesses = true
 			p.PrintChoices(s.Choices)
 		}
-		for _, notice := range attendance.TakeNotices(&s, time.Now()) {
+		for _, notice := range append(attendance.TakeNotices(&s, time.Now()), findings.TakeNotices(&s)...) {
 			p.PrintNotice(notice)
 		}
 		if s.Wait != nil && s.Stall != "" {
 			s.Stall = s.Wait.Reason // without the remedy: weir up restarts its workers itself
 		}
-		if w := s.Wait; w != nil && len(w.Clients) > 0 && s.Stall != "" && w.Code != replica.WaitForRestart &&
-			w.Reason != shownWait && !r.Quiet {
-			shownWait = w.Reason
+		awaitsClients := s.Wait != nil && len(s.Wait.Clients) > 0 && s.Wait.Code != replica.WaitForRestart
+		isNewStall := awaitsClients && s.Stall != "" && s.Wait.Reason != shownWait
+		if isNewStall && !r.Quiet {
+			shownWait = s.Wait.Reason
 			p.PrintNotice(display.ReplaceUnprintable(shownWait))
 		}
 		p.Update(s.Done, func() string { return display.FormatClusterProgress(s) })

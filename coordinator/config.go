@@ -43,6 +43,11 @@ type Config struct {
 	// AwaitsWorkers keeps the clients of an absent worker in a run with clients.durations, which then
 	// still equals its simulation. Set it if a supervisor restarts the workers.
 	AwaitsWorkers bool
+	// RestartsWorkers says that a supervisor starts every worker again that has exited, as weir up does. The
+	// clock of stop.time then waits longer for them, and a run that they have left for good fails.
+	RestartsWorkers bool
+
+	programs *programWatch
 	// Resume allows the config's stop conditions to differ from those of the run in Dir. The run
 	// adopts the new conditions, and resumes if it had finished or failed.
 	Resume bool

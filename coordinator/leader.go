@@ -4,10 +4,12 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
 	"weir/aggregate"
+	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
@@ -34,6 +36,8 @@ type leader[T vec.Float] struct {
 	heartbeats  heartbeatRepeater
 	attendance  *attendance
 	waits       waitReporter
+	standstill  standstillWatch
+	findings    findingRelay
 	groups      *groupTable[T] // nil without secure aggregation
 	observer    *machineObserver[T]
 	tasks       *taskScheduler[T]
@@ -50,7 +54,7 @@ type leader[T vec.Float] struct {
 	wasRepeatedHeartbeat     bool             // the newest call only renewed a lease
 	fleet                    fleetSummary
 	failures                 failureTracker
-	retryPause               retryPause
+	clockPause               clockPause
 	clientsToNotify          map[uint32]bool // clients whose worker needs a notification
 	memoryEpoch              uint32          // feedback epoch of the update memory; see notifyMemoryResetLocked
 	mustAnnounceStop         bool            // the run has stopped, and a heartbeat must announce that
@@ -129,6 +133,8 @@ func (l *leader[T]) run(ctx context.Context) error {
 	l.subjects = n.subjects.WithRun(n.runID())
 	l.withLockedState(func(s *replica.State[T]) {
 		l.restoreExclusionsLocked(s)
+		l.findings.logged = slices.Clone(s.Journal.Relayed)
+		l.findings.isLogging = semantics.Has(s.Genesis.Rules, semantics.RecordedMachines) && !s.Finished
 		if s.Ledger.Started() {
 			l.attendance.beginTerm(needsResume || len(s.Holders) == 0 || s.Ledger.Stopped() != "")
 			l.isClockPaused, l.lastTimestamp = l.attendance.isPaused(), s.Time
@@ -214,7 +220,7 @@ func (l *leader[T]) loop(ctx context.Context) error {
 		case due := <-heartbeat.C:
 			l.sessions.leaseClock.throttle.recordTick(due, len(l.sessions.workers))
 			l.sendHeartbeatIfDue()
-			err = l.followRetries(ctx)
+			err = l.followBlockages(ctx)
 			l.sampleOwnClock()
 			err = errors.Join(err, l.expireLeases(ctx))
 			l.checkOverdueRounds()
@@ -253,7 +259,7 @@ func (l *leader[T]) nextTimestamp() int64 {
 		l.lastTimestamp = max(l.lastTimestamp, s.Time) // run time is frozen before the start and after the stop
 	case l.n.cfg.hasFixedDurations():
 		l.lastTimestamp = max(l.lastTimestamp, s.Time) // only the configured durations advance run time; a restart does not
-	case l.isClockPaused || l.retryPause.isActive:
+	case l.isClockPaused || l.clockPause.isActive:
 		l.runStartTime, l.n.stateUpdatedAt = time.Time{}, time.Now().Add(-time.Duration(max(0, l.lastTimestamp-s.Time)))
 		l.n.publishStatusLocked()
 	case l.runStartTime.IsZero():

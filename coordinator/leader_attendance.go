@@ -47,7 +47,8 @@ func newAttendance(cfg *Config, sessions *sessionTable) *attendance {
 
 // beginTerm starts without a witness. expectsRestart says that the workers are known to have exited.
 func (a *attendance) beginTerm(expectsRestart bool) {
-	if a.isUnattended, a.wasAttended, a.hasStopped = true, false, false; expectsRestart {
+	a.isUnattended, a.wasAttended, a.hasStopped = true, false, false
+	if expectsRestart {
 		a.pauseDeadline = a.sessions.leaseClock.now + protocol.RestartTimeout
 	}
 }
@@ -77,7 +78,8 @@ func (a *attendance) delaysWorker(w *workerSession) bool {
 func (a *attendance) recordHeartbeat(w *workerSession, h *protocol.Hello, isStarted bool) {
 	now := a.sessions.leaseClock.now
 	isNew := w.joinedAt == 0 && (h.Config != "" || h.IsNew) && isStarted
-	if w.isDraining = h.IsDraining || h.Leaving; isNew {
+	w.isDraining = h.IsDraining || h.Leaving
+	if isNew {
 		w.joinedAt = now + 1 // after all heartbeats of this tick
 		a.checkWitnesses()
 	}

@@ -7,8 +7,8 @@ import (
 	"go.uber.org/zap"
 
 	"weir/coordinator/quorum"
+	"weir/internal/diagnose"
 	"weir/ledger"
-	"weir/problem"
 	"weir/protocol"
 	"weir/replica"
 )
@@ -93,11 +93,8 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 		l.n.alarms.RecordStaleness(e.Version.Version, e.Version.StalenessMean)
 	}
 	if e.Kind == replica.EvaluationEntry && l.n.state.Journal.Coverage.Missing == 0 {
-		for _, name := range problem.Accuracies() {
-			if summary := l.n.state.Journal.Metrics[name]; summary != nil && summary.N > 0 {
-				l.n.alarms.RecordAccuracy(name, l.n.state.Ledger.Version(), summary.Mean(1), summary.Best)
-				break
-			}
+		if name, series := diagnose.FindAccuracy(l.n.state.Journal.Metrics); series != nil {
+			l.n.alarms.RecordAccuracy(name, l.n.state.Ledger.Version(), series.Mean(1), series.Best)
 		}
 	}
 	if e.Version != nil {

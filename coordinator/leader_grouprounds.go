@@ -291,14 +291,18 @@ const maxGroupSize = 1 << 40
 
 // mergeGroupReports returns the times of the slowest member, and the downloads of all.
 func mergeGroupReports(reports []protocol.Report) protocol.Report {
-	slowest, downloaded := &reports[0], 0
+	slowest, last, downloaded := &reports[0], reports[0].Timing, 0
 	for i := range reports {
 		r := &reports[i]
-		if downloaded += r.Downloaded; r.Waited+r.Queued+r.Computed > slowest.Waited+slowest.Queued+slowest.Computed {
+		if r.Timing.SentAt > last.SentAt { // the others have waited for this member, and not for their links
+			last = r.Timing
+		}
+		downloaded += r.Downloaded
+		if r.Waited+r.Queued+r.Computed > slowest.Waited+slowest.Queued+slowest.Computed {
 			slowest = r
 		}
 	}
 	merged := *slowest.Disclosed()
-	merged.Downloaded, merged.Returned, merged.Failure = downloaded, 0, ""
+	merged.Downloaded, merged.Returned, merged.Failure, merged.Timing = downloaded, 0, "", last
 	return merged
 }

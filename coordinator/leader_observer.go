@@ -107,10 +107,11 @@ func (o *machineObserver[T]) collectMembershipEvents() (events []record.Event) {
 	if before == nil {
 		return []record.Event{{Kind: record.LeaderElected, Machine: o.cfg.Node}}
 	}
+	isRestart := o.hasResumedRun || o.cfg.Resume && !o.sessions.hasAttendingWorker()
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		switch old, current := before[name], o.sessions.workers[name]; {
 		case current != nil && current.process == old.process:
-		case old.isRestored && (current != nil || o.hasResumedRun): // the process ended under an earlier leader, perhaps as planned
+		case old.isRestored && (current != nil || isRestart): // the process ended under an earlier leader, perhaps as planned
 		case old.leftGracefully:
 			events = append(events, record.Event{Kind: record.WorkerLeft, Machine: name})
 		default:

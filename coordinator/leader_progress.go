@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/internal/finding"
 	"weir/keys"
 	"weir/ledger"
 	"weir/replica"
@@ -85,7 +86,8 @@ func (l *leader[T]) followPause(ctx context.Context) error {
 	}
 	now := l.nextTimestamp()
 	l.withLockedState(l.endPauseIfDueLocked)
-	if l.isClockPaused = l.attendance.isPaused(); l.isClockPaused {
+	l.isClockPaused = l.attendance.isPaused()
+	if l.isClockPaused {
 		return nil
 	}
 	for id := range uint32(len(l.sessions.clientHosts)) {
@@ -118,6 +120,8 @@ func (l *leader[T]) proposeProgress(ctx context.Context) error {
 		l.n.log.Warn("skipping the final evaluation: no workers are left")
 	}
 	l.finishProposed, l.evaluator.isFinished = true, true
+	l.findings.relayPrograms()
+	l.findings.isLogging = false
 	l.observer.finish()
 	if err := l.proposePendingEntries(ctx); err != nil {
 		return err
@@ -127,10 +131,17 @@ func (l *leader[T]) proposeProgress(ctx context.Context) error {
 
 // publishProgress updates what status requests see of the run's wait and its workers.
 func (l *leader[T]) publishProgress() {
+	l.findings.relayPrograms()
 	l.waits.overdueClients = l.n.alarms.ListBlockingIDs()
 	l.withLockedState(func(s *replica.State[T]) {
 		describe := func(w replica.Wait) *replica.Wait { return s.DescribeWait(w, l.n.cfg.Workers) }
-		l.sessions.publishView(l.waits.trackWait(l.decideProgressLocked(s).Wait, l.sessions.leaseClock.now, describe))
+		now := l.sessions.leaseClock.now
+		view := l.sessions.newView(l.waits.trackWait(l.decideProgressLocked(s).Wait, now, describe))
+		listOpen := func() finding.Evidence { return l.listOpenWorkLocked(s, view.wait) }
+		if !s.Finished {
+			view.findings = append(view.findings, l.standstill.track(markProgress(s, view.steps), now, listOpen))
+		}
+		l.sessions.view.Store(view)
 	})
 }
 
@@ -152,14 +163,16 @@ func (r *waitReporter) trackWait(w *replica.Wait, now time.Duration, describe fu
 	if w == nil || r.current == nil || w.Code != r.current.Code {
 		r.since = now
 	}
-	switch r.current = w; {
+	r.current = w
+	switch {
 	case w == nil && r.stated != nil:
 		r.log.Info("the wait is over", zap.String("code", string(r.stated.Code)))
 		r.stated = nil
 	case w == nil || now-r.since < minStatedWait:
 	case r.stated == nil || r.stated.Code != w.Code || r.stated.Needed != w.Needed || !slices.Equal(r.stated.Clients, w.Clients):
 		level := zap.WarnLevel
-		if r.stated = describe(*w); w.Code == replica.WaitForStart || len(w.Clients) == 0 {
+		r.stated = describe(*w)
+		if w.Code == replica.WaitForStart || len(w.Clients) == 0 {
 			level = zap.InfoLevel
 		}
 		r.log.Log(level, r.stated.String(), zap.String("code", string(w.Code)))

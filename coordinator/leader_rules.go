@@ -83,7 +83,7 @@ func (r *ruleRunner[T]) openCombiner(ctx context.Context) (problem.Combiner[T], 
 	r.mu.Unlock()
 	return config.OpenCombiner[T](ctx, r.cfg.Run, problem.Machine{
 		Data: r.cfg.Data, Logs: filepath.Join(r.cfg.Dir, "trainers"), Cluster: true,
-		Warn: func(err error) { r.log.Warn(err.Error()) },
+		Warn: r.cfg.programs.warn,
 	}, described)
 }
 

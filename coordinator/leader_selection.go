@@ -79,7 +79,7 @@ func (r *selectionRunner[T]) run(ctx context.Context) {
 func (r *selectionRunner[T]) openProgram(ctx context.Context) (selection.Program, error) {
 	return config.OpenSelector(ctx, r.cfg.Run, problem.Machine{
 		Data: r.cfg.Data, Logs: filepath.Join(r.cfg.Dir, "trainers"), Cluster: true,
-		Warn: func(err error) { r.log.Warn(err.Error()) },
+		Warn: r.cfg.programs.warn,
 	}, nil)
 }
 

@@ -11,8 +11,10 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
+	"weir/internal/finding"
 	"weir/internal/semantics"
 	"weir/ledger"
+	"weir/problem"
 	"weir/protocol"
 	"weir/replica"
 )
@@ -43,6 +45,8 @@ type workerSession struct {
 	lastReplyTime             int64            // Sync.Time of the last reply
 	lastRejectedProcess       string           // the last process rejected for claiming this session's name or clients
 	unreportedRejectedProcess string           // a rejected process that has not yet been reported to this worker
+	joinedAtRunTime           int64            // when this process joined this leader, if it was new
+	passingFindings           []finding.Finding
 	repeats                   repeatDetector
 }
 
@@ -62,6 +66,8 @@ type sessionView struct {
 	wait        *replica.Wait             // nil while the run advances
 	workers     map[string]*workerSession // those that have reached this leader, and whose leases last
 	withdrawals map[uint32]withdrawal
+	steps       problem.RoundSteps // of the workers' long rounds
+	findings    []finding.Finding  // the passing ones that only the leader knows, except for alarms; some may be zero
 }
 
 // pendingJoin is a heartbeat whose reply is deferred until the log confirms the process as owner of
@@ -188,11 +194,27 @@ func (t *sessionTable) hasEvaluator() bool {
 	return t.isInFirstLease()
 }
 
-// publishView shows the sessions and the run's wait to status requests.
-func (t *sessionTable) publishView(wait *replica.Wait) {
-	workers := maps.Clone(t.workers)
-	maps.DeleteFunc(workers, func(_ string, w *workerSession) bool { return !w.hasJoined })
-	t.view.Store(&sessionView{wait, workers, maps.Clone(t.withdrawals)})
+// maxShownPassingFindings bounds the workers' passing findings in a status.
+const maxShownPassingFindings = 10
+
+// newView returns the sessions and the run's wait, for status requests.
+func (t *sessionTable) newView(wait *replica.Wait) *sessionView {
+	view := &sessionView{wait: wait, workers: maps.Clone(t.workers), withdrawals: maps.Clone(t.withdrawals)}
+	maps.DeleteFunc(view.workers, func(_ string, w *workerSession) bool { return !w.hasJoined })
+	var delayed []string
+	for name, w := range view.workers {
+		if d := t.readDelays(w); d != nil {
+			view.steps.Done, view.steps.Planned = view.steps.Done+d.Steps.Done, view.steps.Planned+d.Steps.Planned
+		}
+		if w.passingFindings != nil {
+			delayed = append(delayed, name)
+		}
+	}
+	slices.Sort(delayed)
+	for _, name := range delayed[:min(len(delayed), maxShownPassingFindings)] {
+		view.findings = append(view.findings, view.workers[name].passingFindings...)
+	}
+	return view
 }
 
 // readView returns the newest view. It is empty on a follower, whose table is nil.

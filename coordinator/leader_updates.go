@@ -48,6 +48,7 @@ type updateQueue[T vec.Float] struct {
 	lastUpdateTimestamp    int64                   // timestamp of the newest update or tick
 	preAggregator          preAggregator[T]
 	waits                  waitTracker
+	phases                 phaseMeter
 }
 
 // updateLoop is what the update queue needs of the leader.
@@ -64,6 +65,7 @@ type updateLoop[T vec.Float] interface {
 // handleUpdate handles a complete update: it proposes the update, buffers it if it is early, or
 // drops it if it is a duplicate or obsolete.
 func (q *updateQueue[T]) handleUpdate(ctx context.Context, u *update) error {
+	q.phases.endUpload(&u.report)
 	var clientState ledger.Standing
 	q.loop.withLockedState(func(s *replica.State[T]) { clientState = s.Ledger.Standing(u.client) })
 	host, buffered := q.sessions.clientHosts.get(u.client), false
@@ -195,28 +197,32 @@ func (q *updateQueue[T]) recordArrival(u *update, now int64) {
 	if !q.cfg.Run.PlansRounds() { // the log of any other run must stay readable by the release that began it
 		u.report.Overlapped = 0
 	}
-	if u.rejectionReason == ledger.None && !q.cfg.hasFixedDurations() {
-		took := q.estimateTransferTime(u, now)
-		q.alarms.RecordRoundTimes(u.client, u.worker, u.seq, &u.report, took)
-		if host := q.sessions.clientHosts.get(u.client); host != nil {
-			host.transferTime = max(took, 1)
-		}
+	if !q.cfg.hasFixedDurations() {
+		q.measureTransfers(u, now)
 	}
 	u.report.Computed += u.report.Queued // the record counts time queued on the worker as compute time
 	u.report.Queued = 0
 }
 
-// estimateTransferTime estimates the network time of an update that arrives now: the time since its
-// assignment, minus replication, queueing and computation. Where training hides the
-// transfers, clients report their blocked time instead.
-func (q *updateQueue[T]) estimateTransferTime(u *update, now int64) time.Duration {
-	r := &u.report
-	if q.cfg.Run.HidesTransferTimes() {
-		return time.Duration(r.Blocked)
-	}
+// measureTransfers completes the phases of an update that arrives now, and notes the time of its transfers.
+func (q *updateQueue[T]) measureTransfers(u *update, now int64) {
 	var assigned int64
 	q.loop.withLockedState(func(s *replica.State[T]) { assigned = s.Clients[u.client].Assigned })
-	return time.Duration(now - assigned - r.Logged - r.Queued - r.Computed + r.Overlapped)
+	r, host := &u.report, q.sessions.clientHosts.get(u.client)
+	q.phases.completePhases(u, host, assigned, now)
+	took := r.Waited + r.Phases.Upload
+	switch {
+	case u.rejectionReason != ledger.None:
+		return
+	case q.cfg.Run.HidesTransferTimes():
+		took = r.Blocked
+	case r.Phases.Upload == 0: // up to release 0.7.0 the upload is what the other times leave
+		took = now - assigned - r.Logged - r.Queued - r.Computed + r.Overlapped
+	}
+	q.alarms.RecordRoundTimes(u.client, u.worker, u.seq, r, time.Duration(took))
+	if host != nil {
+		host.transferTime = time.Duration(max(took, 1))
+	}
 }
 
 // proposeEarlyFrames empties an update's buffer, and leaves in u.frames what the admission needs. It

@@ -26,8 +26,8 @@ func TestUpdateQueueProposesEachAwaitedUpdateOnce(t *testing.T) {
 	limiter, _ := newTestRateLimiter()
 	loop := &answeringLoop{recordingLoop: recordingLoop{state: newStartedState(t, cfg.Run)}}
 	q := &updateQueue[float32]{
-		attendance: new(attendance),
-		cfg:        cfg, rateLimiter: limiter, sessions: newTestSessions(cfg), proposer: newBatchProposer(nil), loop: loop,
+		attendance: new(attendance), phases: phaseMeter{cfg: cfg},
+		cfg: cfg, rateLimiter: limiter, sessions: newTestSessions(cfg), proposer: newBatchProposer(nil), loop: loop,
 		bufferQuota: newBufferQuota(0), earlyUpdates: map[clientRound]*update{}, proposedRoundByClient: map[uint32]uint64{},
 	}
 	for _, u := range []*update{

@@ -168,7 +168,8 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 		w.delays = new(h.Delays)
 	}
 	w.nanosSinceJoin.Store(h.Joined)
-	if w.lacksFinalModel = h.LacksFinalModel; state.Problem != nil {
+	w.lacksFinalModel, w.passingFindings = h.LacksFinalModel, l.findings.relayWorker(h)
+	if state.Problem != nil {
 		s.Frozen = state.Problem.FrozenDigest
 	}
 	w.heedsRepeatedAcks = h.Rules > ledger.RulesV4
@@ -178,7 +179,10 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 		l.observer.addClockSampleLocked(workerProcessKey{w.name, w.process}, h.Clock)
 	}
 	s.Time = l.toRunTimeLocked(time.Now())
-	w.lastReplyTime = s.Time
+	w.lastReplyTime, s.Stamp = s.Time, l.updateQueue.phases.readStamp()
+	if h.Config != "" {
+		w.joinedAtRunTime = max(s.Time, l.lastTimestamp)
+	}
 	l.attendance.recordHeartbeat(w, h, state.Ledger.Started())
 	l.sessions.dropUnhostedClients(w, h, l.failures.Aside)
 	w.clients = slices.DeleteFunc(w.clients, h.Covers)
@@ -213,7 +217,8 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	}
 	isRepeat := w.repeats.recordHeartbeat(*h) && !returned &&
 		joining == len(l.sessions.joiningClients) && wasPaused == l.attendance.isPaused()
-	if l.wasRepeatedHeartbeat = isRepeat; !isRepeat {
+	l.wasRepeatedHeartbeat = isRepeat
+	if !isRepeat {
 		l.endPauseIfDueLocked(state)
 	}
 	if l.attendance.delaysWorker(w) && state.Ledger.Stopped() == "" {
@@ -230,11 +235,13 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	n.rateLimiter.setClientCount(transport.Token(h.Worker), len(w.clients))
 	w.windowCountAtHeartbeat = state.Ledger.Mark()
 	if now := l.sessions.leaseClock.now; !isRepeat || now != l.fleet.at {
-		if l.fleet = (fleetSummary{at: now, fastestStep: l.sessions.fastestStepTime()}); !state.Ledger.Started() {
+		l.fleet = fleetSummary{at: now, fastestStep: l.sessions.fastestStepTime()}
+		if !state.Ledger.Started() {
 			l.fleet.missingClients = countMissingClients(l.decideProgressLocked(state))
 		}
 	}
-	if s.Task, s.Step = l.tasks.assignedTask(w), l.fleet.fastestStep; !state.Ledger.Started() {
+	s.Task, s.Step = l.tasks.assignedTask(w), l.fleet.fastestStep
+	if !state.Ledger.Started() {
 		s.Waiting = l.fleet.missingClients
 	}
 	return s

@@ -53,10 +53,13 @@ func Run(ctx context.Context, cfg Config) error {
 
 // openProblemAndRun runs a node, first opening the problem if evaluation happens on the nodes.
 func openProblemAndRun[T vec.Float](ctx context.Context, cfg Config) (err error) {
+	cfg.programs = newProgramWatch(&cfg)
 	if cfg.Run.Evaluate.By != "node" {
 		return runNode[T](ctx, cfg, nil)
 	}
-	p, err := config.Open[T](ctx, cfg.Run, problem.Machine{Data: cfg.Data, Logs: filepath.Join(cfg.Dir, "trainers"), Cluster: true})
+	p, err := config.Open[T](ctx, cfg.Run, problem.Machine{
+		Data: cfg.Data, Logs: filepath.Join(cfg.Dir, "trainers"), Cluster: true, Warn: cfg.programs.warn,
+	})
 	if err != nil {
 		return err
 	}
@@ -116,6 +119,9 @@ type node[T vec.Float] struct {
 
 // newNode returns a node with its components, but without a state or a log. cancel shuts it down.
 func newNode[T vec.Float](cfg Config, p problem.Problem[T], cancel context.CancelCauseFunc) *node[T] {
+	if cfg.programs == nil {
+		cfg.programs = newProgramWatch(&cfg)
+	}
 	n := &node[T]{
 		cfg: cfg, log: cfg.Log.With(zap.String("node", cfg.Node)), subjects: cfg.Subjects, problem: p, cancelWithError: cancel,
 		counters: cmp.Or(cfg.counters, newCounters()), history: record.NewHistory(), noiseRequests: make(chan struct{}, 1),

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/coordinator/quorum"
+	"weir/internal/finding"
 	"weir/ledger"
 	"weir/replica"
 	"weir/report"
@@ -114,12 +115,12 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 			return err
 		}
 	}
-	switch e.Warning {
-	case "":
-	case n.state.Journal.WindowCheck.Warning:
-		n.log.Named(SettingsLogName).Warn(e.Warning)
-	default:
-		n.log.Warn(e.Warning)
+	for _, f := range n.state.Journal.TakeNewFindings() {
+		log := n.log
+		if f.Kind == finding.ShortWindow {
+			log = log.Named(SettingsLogName)
+		}
+		log.Warn(f.String())
 	}
 	if l := n.leader.Load(); l != nil {
 		if e.Version != nil || e.Opened || e.Decision != nil && e.Decision.Stopped != "" {
@@ -161,7 +162,7 @@ func (n *node[T]) finishRunLocked() error {
 		return err
 	}
 	summary := n.state.SummaryWithSites(n.cfg.Workers)
-	summary.Warnings = append(summary.Warnings, n.modelCopier.listWarningsLocked()...)
+	summary.AddFindings(n.modelCopier.checkMissingLocked())
 	_, err := report.Finish(n.runRecord, summary, n.state.Final())
 	return err
 }

@@ -87,9 +87,11 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 			clientsToNotify: l.clientsToNotify, members: map[uint32]*groupMember{}, heldBases: map[uint32]*ledger.Version[T]{},
 		}
 	}
+	l.standstill.log = n.log
+	l.findings = findingRelay{cfg: &n.cfg, queueEntry: func(e replica.Entry) { l.pendingEntries = append(l.pendingEntries, e) }}
 	l.observer = &machineObserver[T]{
 		cfg: &n.cfg, log: n.log, alarms: n.alarms, monitor: n.monitor, sessions: l.sessions, stateLocked: n.stateLocked,
-		toRunTimeLocked: l.toRunTimeLocked, queueEntry: func(e replica.Entry) { l.pendingEntries = append(l.pendingEntries, e) },
+		toRunTimeLocked: l.toRunTimeLocked, queueEntry: l.findings.queueEntry,
 		clockOffsets: map[workerProcessKey]*clockOffset{},
 	}
 	l.evaluator = &evaluator[T]{
@@ -118,6 +120,7 @@ func (n *node[T]) newLeader(term uint64, stop context.CancelCauseFunc) *leader[T
 		proposedRoundByClient: map[uint32]uint64{}, assignmentLatencyNanos: map[uint32]int64{},
 	}
 	l.uploads = &uploadScheduler{quota: l.updateQueue.bufferQuota, notify: l.sendNotifications, byClient: map[uint32]*upload{}}
+	l.updateQueue.phases = phaseMeter{cfg: &n.cfg, term: term, startedAt: time.Now()}
 	l.rules.busy, l.selector.busy = &l.updateQueue.waits.combining, &l.updateQueue.waits.selecting
 	return l
 }

@@ -18,6 +18,7 @@ import (
 
 	"weir/coordinator/quorum"
 	"weir/internal/atomicfile"
+	"weir/internal/finding"
 	"weir/internal/words"
 	"weir/protocol"
 	"weir/record"
@@ -72,16 +73,16 @@ func (c *modelCopier) listMissingLocked() []record.SavedModel {
 	return slices.SortedFunc(maps.Keys(c.missing), func(a, b record.SavedModel) int { return cmp.Compare(b.Version, a.Version) })
 }
 
-// listWarningsLocked names the missing models, for the summary.
-func (c *modelCopier) listWarningsLocked() []string {
+// checkMissingLocked names the missing models, for the summary.
+func (c *modelCopier) checkMissingLocked() (none finding.Finding) {
 	var files []string
 	for _, m := range c.listMissingLocked() {
 		files = append(files, m.Path(""))
 	}
 	if files == nil {
-		return nil
+		return none
 	}
-	return []string{"this record lacks " + words.ShortList(files) + ": its node could not save them, and no other node has sent a copy"}
+	return finding.New(finding.MissingModels, finding.Evidence{"files": words.ShortList(files)})
 }
 
 // runLoop copies models whenever some are missing, until ctx is done.

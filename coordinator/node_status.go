@@ -19,6 +19,8 @@ import (
 	"weir/coordinator/web"
 	"weir/internal/build"
 	"weir/internal/capacity"
+	"weir/internal/diagnose"
+	"weir/internal/finding"
 	"weir/protocol"
 	"weir/record"
 	"weir/replica"
@@ -54,7 +56,10 @@ func (p *statusReporter[T]) Status(ctx context.Context) web.Status {
 	s := p.runStatus()
 	s.Clients = p.clientStatuses()
 	s.SetWait(s.Wait)
-	s.IsEmulated = p.details.readTotals().isEmulated
+	totals := p.details.readTotals()
+	s.IsEmulated = totals.isEmulated
+	s.AddFindings(totals.findings...)
+	s.AddFindings(p.listPassingFindings()...)
 	own := p.nodeStatus()
 	members := p.quorum.Members()
 	others := p.monitor.pollPeers(ctx, members)
@@ -70,6 +75,7 @@ func (p *statusReporter[T]) Status(ctx context.Context) web.Status {
 		r := others.ForMember(p.cfg.webMember(m))
 		if r.Node.Role != web.RoleGone {
 			s.Alarms = append(s.Alarms, r.Alarms...)
+			s.AddFindings(r.Findings...)
 		} else {
 			r.Node.LastContact = millisecondsSince(p.quorum.LastReplyTime(m.ID))
 		}
@@ -79,6 +85,9 @@ func (p *statusReporter[T]) Status(ctx context.Context) web.Status {
 		}
 	}
 	s.NameSlowWorkers()
+	if s.Wait != nil {
+		s.AddFindings(s.Wait.AsFinding())
+	}
 	s.States = map[string]int{}
 	for i := range s.Clients {
 		s.States[s.Clients[i].State]++
@@ -97,14 +106,22 @@ func (p *statusReporter[T]) runStatus() web.Status {
 	for _, m := range v.metrics {
 		s.Metrics[m.Name] = m.Value
 	}
+	s.MainMetrics = diagnose.ListMainMetrics(&p.cfg.Run, v.metrics)
 	sessions := p.findSessions()
-	if s.Wait = sessions.readView().wait; sessions != nil && !v.started {
+	s.Wait, s.RoundSteps = sessions.readView().wait, sessions.readView().steps
+	if sessions != nil && !v.started {
 		s.Waiting = int(sessions.missingClientCount.Load())
 	}
-	if s.Awaits = p.alarms.BlockingClients(); s.Waiting > 0 {
+	s.Awaits = p.alarms.BlockingClients()
+	if s.Waiting > 0 {
 		s.Awaits = sessions.missingWorkers()
 	}
 	return s
+}
+
+// listPassingFindings returns the findings that hold now, and that only this node knows.
+func (p *statusReporter[T]) listPassingFindings() []finding.Finding {
+	return finding.Select(slices.Concat(p.findSessions().readView().findings, p.alarms.ListFindings())...)
 }
 
 // nodeStatus returns the status of this node.
@@ -168,11 +185,12 @@ func (p *statusReporter[T]) clientStatuses() []web.ClientStatus {
 
 // Report implements web.Node. It returns the status that this node shares with the other nodes.
 func (p *statusReporter[T]) Report() web.Report {
-	r := web.Report{Node: p.nodeStatus(), Alarms: p.alarms.List()}
+	r := web.Report{Node: p.nodeStatus(), Alarms: p.alarms.List(), Findings: p.listPassingFindings()}
 	if r.Node.Role != web.RoleLeader {
 		return r
 	}
 	run := p.runStatus()
+	r.RoundSteps = run.RoundSteps
 	r.Time, r.Done, r.Waiting, r.Awaits, r.Wait, r.Workers = run.Time, run.Done, run.Waiting, run.Awaits, run.Wait, p.workerStatuses()
 	return r
 }
@@ -287,7 +305,8 @@ func (p *statusReporter[T]) MetricValues() web.MetricValues {
 		m.Syncs, m.SyncTime, m.Syncing = d.Count, d.Sum, d.Unended
 		m.SyncTimes[.5], m.SyncTimes[.99] = d.Median.Seconds(), d.P99.Seconds()
 	}
-	if m.Hangs = p.quorum.CheckDisk() != nil; m.Hangs {
+	m.Hangs = p.quorum.CheckDisk() != nil
+	if m.Hangs {
 		return m
 	}
 	m.Run, m.Node, m.Clients = p.runStatus(), p.nodeStatus(), map[string]int{}

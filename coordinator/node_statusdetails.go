@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weir/coordinator/web"
+	"weir/internal/finding"
 	"weir/ledger"
 	"weir/record"
 	"weir/replica"
@@ -36,6 +37,7 @@ type runTotals struct {
 	holders    map[string]string
 	workers    []record.Worker
 	staleness  staleness.Histogram
+	findings   []finding.Finding
 }
 
 const (
@@ -97,7 +99,10 @@ func (d *statusDetails[T]) listClients() []web.ClientStatus {
 }
 
 func copyTotals[T vec.Float](s *replica.State[T]) runTotals {
-	return runTotals{s.HasEmulatedClients(), maps.Clone(s.Holders), slices.Clone(s.Journal.Machines.Workers), *s.Ledger.Staleness()}
+	return runTotals{
+		s.HasEmulatedClients(), maps.Clone(s.Holders), slices.Clone(s.Journal.Machines.Workers), *s.Ledger.Staleness(),
+		s.Journal.ListFindings(s.Problem),
+	}
 }
 
 // describeClient returns the status of one client.
@@ -105,10 +110,12 @@ func describeClient[T vec.Float](state *replica.State[T], id uint32) web.ClientS
 	contributor := state.FindContributor(id)
 	clientState, k := state.Ledger.Standing(contributor), state.Clients[contributor]
 	s := web.ClientStatus{ID: id, State: clientStateName(clientState), Updates: clientState.Committed, LastLoss: math.NaN()}
-	if s.Standing = state.FindStanding(contributor); s.Standing == replica.Finished {
+	s.Standing = state.FindStanding(contributor)
+	if s.Standing == replica.Finished {
 		s.State = web.Finished
 	}
-	if s.Staleness = k.Staleness; clientState.Awaited {
+	s.Staleness = k.Staleness
+	if clientState.Awaited {
 		s.Staleness = state.Ledger.Version() - k.Base
 	}
 	if k.Fates[1].Seq > 0 {

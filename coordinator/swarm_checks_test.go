@@ -253,7 +253,7 @@ func (s *swarmLab) checkRecords() error {
 	files := s.readFolder(ids[0])
 	return cmp.Or(s.compareFolders(ids), s.checkResults(r, files), s.checkEnding(&r.Summary), s.checkAccounts(r), s.checkValues(r),
 		s.checkBestIsComplete(&r.Summary, files), s.checkConservation(r), s.checkMetrics(r, files), s.checkWeights(r), s.checkPowers(r),
-		s.checkStatements(r), s.checkRounds(r, dir))
+		s.checkStatements(r), s.checkLinks(r), s.checkRounds(r, dir))
 }
 
 // checkResults checks that the record has every evaluation and every saved model.

@@ -22,6 +22,7 @@ import (
 	"weir/coordinator/alarms"
 	"weir/coordinator/quorum"
 	"weir/coordinator/web"
+	"weir/internal/finding"
 	"weir/internal/suite/cells"
 	"weir/problem"
 	"weir/protocol"
@@ -57,11 +58,17 @@ type typo struct {
 	function string
 	from     atomic.Uint64 // 0 once it is corrected
 	newest   atomic.Uint64 // the newest version that a function has seen
+
+	hanging string // the function that does not return while hangs is set
+	hangs   atomic.Bool
 }
 
 func (y *typo) check(function string, version uint64) error {
 	if y == nil {
 		return nil
+	}
+	for y.hanging == function && y.hangs.Load() {
+		sleepMs(100)
 	}
 	if y.newest.Store(max(version, y.newest.Load())); y.function != function || y.from.Load()-1 >= y.newest.Load() {
 		return nil
@@ -102,7 +109,8 @@ func (c *eventCore) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapco
 }
 
 func newSwarmLab(t *testing.T, p swarmPlan) *swarmLab {
-	s := &swarmLab{plan: p, hosted: map[string][]uint32{}, typo: &typo{function: p.Typo}, wipedWorkers: map[string]bool{}}
+	s := &swarmLab{plan: p, hosted: map[string][]uint32{}, typo: &typo{function: p.Typo, hanging: p.Hang}, wipedWorkers: map[string]bool{}}
+	s.typo.hangs.Store(p.HangsAtOnce)
 	s.typo.from.Store(p.TypoVersion)
 	cfg, clientsPerWorker := s.loadConfig(t), uint32(2)
 	if s.lab = newLab(t, cfg, p.Nodes); cfg.Aggregate.Secure {
@@ -139,8 +147,15 @@ func (s *swarmLab) loadConfig(t *testing.T, sets ...string) config.Config {
 		w.Typo, w.EvalMs, w.Returned, w.Process = s.typo, s.plan.EvalMs, &s.returned, new(trainerFaults).startProcess()
 		cfg.Problem.Config = w
 	}
-	if cfg.Selection.UsesProgram() && s.plan.Typo == "select" {
-		cfg.Selection.Rule = cells.LoggedSelection{FailsFrom: &s.typo.from}
+	var rule cells.LoggedSelection
+	if s.plan.Typo == "select" {
+		rule.FailsFrom = &s.typo.from
+	}
+	if s.plan.Hang == "select" {
+		rule.Hangs = &s.typo.hangs
+	}
+	if cfg.Selection.UsesProgram() && rule != (cells.LoggedSelection{}) {
+		cfg.Selection.Rule = rule
 	}
 	return cfg
 }
@@ -201,6 +216,7 @@ type statusReader interface {
 	nodeStatus() web.NodeStatus
 	clientStatuses() []web.ClientStatus
 	workerStatuses() []web.WorkerStatus
+	listPassingFindings() []finding.Finding
 }
 
 // nodeProbe lets the checks look into a node.
@@ -299,6 +315,9 @@ func (s *swarmLab) play() error {
 	for i, name := range sorted(s.hosted) {
 		sleepMs(min(i, 1) * s.plan.StartGapMs)
 		s.startProcesses(name)
+	}
+	if err := s.keepHanging(); err != nil {
+		return err
 	}
 	for _, f := range s.plan.Faults {
 		if err := s.injectFault(f); err != nil {

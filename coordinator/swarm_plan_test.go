@@ -27,6 +27,8 @@ type swarmPlan struct {
 	DiskMs      int    `json:",omitempty"` // the time of a write to a node's log
 	Typo        string `json:",omitempty"` // the function that fails from TypoVersion on, until the run is resumed
 	TypoVersion uint64 `json:",omitempty"`
+	Hang        string `json:",omitempty"` // the program that hangs before the faults; see hangingPrograms
+	HangsAtOnce bool   `json:",omitempty"` // in its first call
 	EvalMs      int    `json:",omitempty"` // the duration of an evaluation
 	Remedy      int    `json:",omitempty"` // chooses among the ways out of a wait
 
@@ -124,6 +126,7 @@ func drawPlan(seed uint64) swarmPlan {
 		p.drawFault(r, lastingFaults...)
 	}
 	p.drawTrainerFaults(seed)
+	p.drawHang(seed)
 	p.drawSlowness(seed)
 	p.EvalMs = pick(r, 0, 0, 30, 700)
 	return p
@@ -230,6 +233,7 @@ func (p *swarmPlan) listSmaller() (all []swarmPlan) {
 	}
 	add(func(q *swarmPlan) { q.Nodes = 1 })
 	add(func(q *swarmPlan) { q.EvalMs = 0 })
+	add(func(q *swarmPlan) { q.Hang, q.HangsAtOnce = "", false })
 	add(func(q *swarmPlan) { q.Lossy, q.DiskMs = false, 0 })
 	add(func(q *swarmPlan) { q.Spills, q.Snapshots = false, false })
 	add(func(q *swarmPlan) { q.Exits, q.Extends = false, false })

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -110,7 +111,8 @@ func requirePlanPasses(t *testing.T, p swarmPlan) []string {
 func playPlan(t *testing.T, p swarmPlan) (outcomes []string, err error) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarmLab(t, p)
-		err = s.play()
+		stopWatching := s.watchStatus()
+		err = cmp.Or(s.play(), stopWatching())
 		if s.stopAll(); err == nil {
 			err = s.checkRecords()
 		}

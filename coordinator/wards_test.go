@@ -71,7 +71,7 @@ func (p openWards) Describe() *problem.Description {
 func (p openWards) Start(x []float32) error {
 	clear(x)
 	x[p.Dim-2], x[p.Dim-1] = 1, wardConstant
-	return nil
+	return p.Typo.check("start", 0)
 }
 
 func wardTarget(client, i int) float64 { return 1 + math.Sin(float64((client+1)*(i+1))) }

@@ -36,6 +36,7 @@ type roundTiming struct {
 	raftDelayNanos                                  int64 // the part of preComputeNanos that the assignment spent in the raft log
 	assignedAtNanos, arrivedAtNanos                 int64 // nanoseconds since the run began
 	samples, bytesDown, bytesUp                     int
+	downloadNanos, uploadNanos                      int64 // the parts of preComputeNanos and postComputeNanos that give the links' rates
 	crossedFullLink                                 bool
 }
 
@@ -72,9 +73,9 @@ func Calibrate(runs []*record.Loaded) (*Calibration, error) {
 			return nil, err
 		}
 	}
-	c.Down = estimateBandwidths(histories, func(r roundTiming) (int, int64) { return r.bytesDown, r.preComputeNanos },
+	c.Down = estimateBandwidths(histories, func(r roundTiming) (int, int64) { return r.bytesDown, r.downloadNanos },
 		func(h *clientHistory) *fleet.Rate { return &h.downlinkRate })
-	c.Up = estimateBandwidths(histories, func(r roundTiming) (int, int64) { return r.bytesUp, r.postComputeNanos },
+	c.Up = estimateBandwidths(histories, func(r roundTiming) (int, int64) { return r.bytesUp, r.uploadNanos },
 		func(h *clientHistory) *fleet.Rate { return &h.uplinkRate })
 	for i := range histories {
 		c.Rounds += len(histories[i].rounds)
@@ -112,13 +113,22 @@ func addRunRounds(histories []clientHistory, run *record.Loaded, links fullLinks
 		if u.Verdict == "duplicate" || u.Client >= len(byClient) || len(byClient[u.Client]) == maxPerClient {
 			return
 		}
+		uploadNanos := nanosBetween(u.UploadStart(), u.Arrived)
+		if u.HasFailed() {
+			uploadNanos = 0
+		}
+		if u.AbsentSeconds == 0 { // the machine's own time; detectOutages takes out that of an absence
+			u.Started -= u.StartupSeconds + u.FailedSeconds
+			u.StartupSeconds, u.FailedSeconds = 0, 0
+		}
 		histories[u.Client].worker = cmp.Or(run.Summary.WorkerName(u.Worker), histories[u.Client].worker)
 		byClient[u.Client] = append(byClient[u.Client], roundTiming{
 			crossedFullLink: links.limitsWorker(run.Summary.WorkerName(u.Worker)),
 			roundNumber:     u.Seq, samples: u.Samples, bytesDown: u.BytesDown, bytesUp: u.BytesUp,
 			preComputeNanos: nanosBetween(u.Assigned, u.Started), computeNanos: max(1, nanosBetween(u.Started, u.Finished)),
 			postComputeNanos: nanosBetween(u.Finished, u.Arrived),
-			baseChoiceNanos:  estimateBaseModelDelay(&u, versionTimes), raftDelayNanos: raftLogNanos(&u),
+			downloadNanos:    nanosBetween(u.Assigned+u.IncidentSeconds(), u.Started), uploadNanos: uploadNanos,
+			baseChoiceNanos: estimateBaseModelDelay(&u, versionTimes), raftDelayNanos: raftLogNanos(&u),
 			assignedAtNanos: nanosBetween(0, u.Assigned), arrivedAtNanos: nanosBetween(0, u.Arrived),
 		})
 	})

@@ -3,13 +3,13 @@ package problem
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"math"
 	"reflect"
 	"slices"
 	"sync"
 
+	"weir/internal/finding"
 	"weir/internal/json"
 	"weir/kind"
 )
@@ -302,8 +302,7 @@ func (d *Description) CompareFrozen(digest string) error {
 	if d.FrozenDigest == "" || digest == "" || d.FrozenDigest == digest {
 		return nil
 	}
-	return errors.New("warning: frozen parameters differ between the trainers, which therefore train different models: " +
-		"load them from the same file everywhere, or build them from the run's seed")
+	return finding.New(finding.FrozenDiffers, nil)
 }
 
 // Difference explains how d differs from the run's description. It returns "" if they match.

@@ -110,6 +110,12 @@ func (s Schedule) Of(lr float64, version uint64) float64 {
 	return lr * s(version)
 }
 
+// RoundSteps sums the optimiser steps of some open rounds.
+type RoundSteps struct {
+	Done    int `json:"done"`
+	Planned int `json:"planned"`
+}
+
 // Machine holds the local settings of the machine that opens a problem.
 type Machine struct {
 	Data    string       // folder of the named data sets
@@ -118,6 +124,8 @@ type Machine struct {
 	Print   func(string) // receives the trainers' output line by line; may be nil
 	Warn    func(error)  // receives warnings for the user; may be nil
 	Cluster bool         // true in a cluster run, false in a simulation
+	// ShowSteps is told every second how far the trainers have come in their long rounds; it may be nil.
+	ShowSteps func(RoundSteps)
 	// OtherData lists a site's further data folders, which may hold its own table.
 	OtherData []string
 	// Hosted lists the clients that train on this machine; empty means all clients.

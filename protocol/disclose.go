@@ -60,7 +60,7 @@ func (r *Report) Disclosed() *Report {
 	public := &Report{
 		Report: problem.Report{Unmeasured: true},
 		Waited: r.Waited, Queued: r.Queued, Computed: r.Computed, Logged: r.Logged, Blocked: r.Blocked,
-		Downloaded: r.Downloaded, Returned: r.Returned, Void: r.Void,
+		Downloaded: r.Downloaded, Returned: r.Returned, Void: r.Void, Timing: r.Timing, Phases: r.Phases,
 	}
 	if r.Failure != "" {
 		public.Failure = DiscloseFailure(r.Failure)

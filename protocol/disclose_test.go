@@ -12,7 +12,7 @@ func TestEveryFieldOfAReportIsClassified(t *testing.T) {
 	const leaves, stays, replaced = "leaves", "stays", "replaced"
 	classes := map[string]string{
 		"Waited": leaves, "Queued": leaves, "Computed": leaves, "Logged": leaves, "Blocked": leaves, "Downloaded": leaves,
-		"Returned": leaves, "Void": leaves,
+		"Returned": leaves, "Void": leaves, "Timing": leaves, "Phases": leaves,
 		"Loss": stays, "RMS": stays, "Steps": stays, "Samples": stays, "State": stays, "Size": stays, "ESS": stays, "Metrics": stays,
 		"IsLast": stays, "TrainingTime": stays, "Norm": stays, "Cosine": stays, "Contraction": stays, "ErrorNorm": stays, "Eta": stays,
 		"ProcessWait": stays, "EvaluationWait": stays, "Waits": stays, "Overlapped": stays,
@@ -20,6 +20,7 @@ func TestEveryFieldOfAReportIsClassified(t *testing.T) {
 	}
 	full := Report{Report: problem.Report{State: []byte{1}, Metrics: problem.Metrics{{Name: "a"}}}, Cosine: new(0.5), Failure: "row 7"}
 	full.IsLast, full.Waits = true, Waits{Process: 7}
+	full.Timing, full.Phases = Timing{SentAt: 7}, Phases{Upload: 7}
 	fields := reflect.VisibleFields(reflect.TypeFor[Report]())
 	for _, f := range fields {
 		switch v := reflect.ValueOf(&full).Elem().FieldByIndex(f.Index); {

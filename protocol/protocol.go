@@ -13,6 +13,7 @@ import (
 
 	"weir/compress"
 	"weir/internal/classify"
+	"weir/internal/finding"
 	"weir/internal/json"
 	"weir/internal/mask"
 	"weir/internal/wire"
@@ -121,6 +122,8 @@ type Hello struct {
 	DiskError string `json:",omitzero"`
 	// Delays is zero up to release 0.6.0.
 	Delays Delays `json:",omitzero"`
+	// Findings has the worker's passing findings, and lasting ones that this leader has not acknowledged.
+	Findings *finding.Relay `json:",omitzero"`
 	// LacksFinalModel asks the nodes not to exit before this worker has the run's final model.
 	LacksFinalModel bool `json:",omitzero"`
 	// Table asks for the run's schema (Sync.Schema), and does not register the worker.
@@ -136,6 +139,8 @@ type Delays struct {
 	IsRetrying      bool `json:",omitzero"` // a round has failed, and is being repeated
 	// RetriesAllRounds says that every open round is being repeated, or waits for a trainer that keeps failing to start.
 	RetriesAllRounds bool `json:",omitzero"`
+	// Steps is how far the trainers have come in their long rounds.
+	Steps problem.RoundSteps `json:",omitzero"`
 }
 
 // Covers reports whether a client is in the range of IDs that this heartbeat describes.
@@ -181,6 +186,8 @@ type Sync struct {
 	Task    Task  `json:",omitzero"`
 	Clients []Note
 	Rules   ledger.Rules `json:",omitzero"` // the semantics version that the worker must follow
+	// Stamp is a reading of a clock of this leader that never stands still, in nanoseconds; see Timing.
+	Stamp int64 `json:",omitzero"`
 	// ID is set if the next heartbeat may name this exchange in Hello.Since.
 	ID ExchangeID `json:",omitzero"`
 	// IsDelta says that Clients has only the states that have changed after Hello.Since.
@@ -348,6 +355,9 @@ type Report struct {
 	// Overlapped is the part of Computed that was over when the base model arrived. Only a run that
 	// plans its rounds has it.
 	Overlapped int64 `json:",omitzero"`
+
+	Timing Timing `json:",omitzero"`
+	Phases Phases `json:"-"` // what the leader makes of it
 }
 
 // Waits holds the nanoseconds of record.UpdateRow's ProcessSeconds, EvaluationSeconds and FunctionSeconds.
@@ -376,7 +386,7 @@ func (r *Report) Fault() ledger.Reason {
 	if c := r.Cosine; c != nil && !(*c >= -1 && *c <= 1) {
 		return ledger.BadFrame
 	}
-	if !(r.ESS >= 0 && r.ESS <= maxCount) || r.Metrics.CheckReported() != nil {
+	if !(r.ESS >= 0 && r.ESS <= maxCount) || r.Metrics.CheckReported() != nil || !r.Timing.isValid() {
 		return ledger.BadFrame
 	}
 	for _, v := range []float64{r.Loss, r.RMS, r.Norm, r.Contraction, r.ErrorNorm, r.Eta} {

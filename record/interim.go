@@ -10,6 +10,7 @@ import (
 	"weir/internal/atomicfile"
 	"weir/internal/build"
 	"weir/internal/ending"
+	"weir/internal/finding"
 	"weir/internal/json"
 )
 
@@ -33,8 +34,7 @@ type Interim struct {
 // must stay unchanged until Save has returned.
 func NewInterim(s Summary, m Model) (*Interim, error) {
 	s.Build, s.StoppedBy = build.Version(), ending.Interrupt
-	s.Warnings = append(s.Warnings, fmt.Sprintf(
-		"the model, version %d, was saved before the run finished: the reported metrics may be from an earlier version", s.Versions))
+	s.AddFindings(finding.New(finding.InterimModel, finding.Evidence{"version": s.Versions}))
 	text, err := json.MarshalIndent(s)
 	return &Interim{model: m, version: s.Versions, digest: s.ModelDigest, summary: text}, err
 }

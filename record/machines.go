@@ -1,13 +1,21 @@
 package record
 
+import "weir/internal/finding"
+
 // optionalUpdateColumns are added to updates.csv by the first row that has a value. Simulations thus lack
 // those of clusters, and an earlier release can still resume the runs that it began. They hold no names,
 // because the Python packages of earlier releases parse unknown columns as numbers.
-var optionalUpdateColumns = []string{"discount", "worker", "process_seconds", "evaluation_seconds", "function_seconds"}
+var optionalUpdateColumns = []string{
+	"discount", "worker", "process_seconds", "evaluation_seconds", "function_seconds",
+	"absent_seconds", "startup_seconds", "failed_seconds", "encode_seconds", "unexplained_seconds",
+}
 
 // listOptionalValues returns the values of optionalUpdateColumns. 0 is an empty cell.
-func (u *UpdateRow) listOptionalValues() [5]float64 {
-	return [...]float64{u.Discount, float64(u.Worker), u.ProcessSeconds, u.EvaluationSeconds, u.FunctionSeconds}
+func (u *UpdateRow) listOptionalValues() [10]float64 {
+	return [...]float64{
+		u.Discount, float64(u.Worker), u.ProcessSeconds, u.EvaluationSeconds, u.FunctionSeconds,
+		u.AbsentSeconds, u.StartupSeconds, u.FailedSeconds, u.EncodeSeconds, u.UnexplainedSeconds,
+	}
 }
 
 // WorkerName returns the name of the worker with a number, or "" if the summary has no such worker.
@@ -28,6 +36,9 @@ type Worker struct {
 	Samples         uint64  `json:"samples,omitzero"`
 	BytesUp         uint64  `json:"bytes_up,omitzero"`
 	BytesDown       uint64  `json:"bytes_down,omitzero"`
+	// RecentTransferSeconds is the median of the newest rounds' transfers, which one outage does not move.
+	// It is 0 up to release 0.7.0.
+	RecentTransferSeconds float64 `json:"recent_transfer_seconds,omitzero"`
 }
 
 // Node holds the load on a coordinator node's disk and network link, since its process started.
@@ -50,10 +61,11 @@ type Traffic struct {
 
 // Event is something that happened to a machine of a cluster.
 type Event struct {
-	Time    float64 `json:"time"` // seconds since the run began
-	Kind    string  `json:"kind"`
-	Machine string  `json:"machine,omitempty"` // a worker or a node; empty if the event concerns the whole run
-	Text    string  `json:"text,omitempty"`
+	Time    float64      `json:"time"` // seconds since the run began
+	Kind    string       `json:"kind"`
+	Machine string       `json:"machine,omitempty"` // a worker or a node; empty if the event concerns the whole run
+	Text    string       `json:"text,omitempty"`
+	Alarm   finding.Kind `json:"alarm,omitempty"` // of the alarm that was raised or cleared; empty up to release 0.7.0
 }
 
 // The kinds of events.

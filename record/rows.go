@@ -7,7 +7,9 @@ import (
 	"weir/config"
 	"weir/internal/classify"
 	"weir/internal/ending"
+	"weir/internal/finding"
 	"weir/kind"
+	"weir/ledger"
 	"weir/privacy"
 	"weir/problem"
 )
@@ -86,6 +88,15 @@ type UpdateRow struct {
 	ProcessSeconds    float64 `csv:"process_seconds,optional"`
 	EvaluationSeconds float64 `csv:"evaluation_seconds,optional"`
 	FunctionSeconds   float64 `csv:"function_seconds,optional"`
+	// These parts of Started - Assigned are no download: the client's worker was away, it or its trainer was
+	// starting, and attempts at the round failed.
+	AbsentSeconds  float64 `csv:"absent_seconds,optional"`
+	StartupSeconds float64 `csv:"startup_seconds,optional"`
+	FailedSeconds  float64 `csv:"failed_seconds,optional"`
+	// These parts of Arrived - Finished are no upload: the worker encoded and saved the update, and no
+	// measurement covers the time. All five are 0 in a simulation, and in a run up to release 0.7.0.
+	EncodeSeconds      float64 `csv:"encode_seconds,optional"`
+	UnexplainedSeconds float64 `csv:"unexplained_seconds,optional"`
 
 	// Reported holds the metrics that the trainer reported for the round, one column each, or nil.
 	// It is a pointer so that rows stay comparable. Reading a run folder does not fill it in.
@@ -95,6 +106,30 @@ type UpdateRow struct {
 // TrainingSeconds returns the duration of the round's own work.
 func (u *UpdateRow) TrainingSeconds() float64 {
 	return max(0, u.Finished-u.Started-u.ProcessSeconds-u.EvaluationSeconds)
+}
+
+// IncidentSeconds returns the time before the round's download that absence, start-up and failures took.
+func (u *UpdateRow) IncidentSeconds() float64 {
+	return u.AbsentSeconds + u.StartupSeconds + u.FailedSeconds
+}
+
+// DownloadStart returns when the client began to wait for its base version. The download ends at Started.
+func (u *UpdateRow) DownloadStart() float64 {
+	start := u.Assigned + u.IncidentSeconds()
+	if u.LogSeconds > 0 { // NaN in the records of earlier builds
+		start += u.LogSeconds
+	}
+	return min(start, u.Started)
+}
+
+// UploadStart returns when the update was ready to be sent. The upload ends at Arrived.
+func (u *UpdateRow) UploadStart() float64 {
+	return min(u.Finished+u.EncodeSeconds+u.UnexplainedSeconds, u.Arrived)
+}
+
+// HasFailed reports whether the round has ended without an update, and so without measured times.
+func (u *UpdateRow) HasFailed() bool {
+	return u.Reason == "failed" || u.Reason == ledger.NotFinite.String() && u.Started == u.Finished
 }
 
 // Summary is the content of summary.json. Fields may be added, but are never renamed.
@@ -117,7 +152,9 @@ type Summary struct {
 	Unfinished      []Unfinished           `json:"unfinished,omitempty"`    // rounds in progress at the end, for up to 1000 clients
 	StoppedBy       string                 `json:"stopped_by"`              // versions, time, target, patience, interrupt, diverged, error
 	Error           string                 `json:"error,omitempty"`
+	Divergence      string                 `json:"divergence,omitempty"` // the part of Error that says what has diverged
 	Warnings        []string               `json:"warnings,omitempty"`
+	Findings        []finding.Finding      `json:"findings,omitempty"` // the same, with kind, subject and evidence; see AddFindings
 	ModelDigest     string                 `json:"model_digest"`
 	CodeDigest      string                 `json:"code_digest,omitempty"` // on a cluster: see problem.Description
 	BestModel       *Kept                  `json:"best_model,omitempty"`  // set if checkpoint.best is configured

@@ -101,3 +101,9 @@ func (s *Steps) Add(v *VersionRow) {
 func (s *Steps) Summary() OuterSteps {
 	return OuterSteps{Rate: s.Rate.Mean(50), StepCosine: s.Cosine.Mean(50)}
 }
+
+// HasRecentMean reports whether a metric's Last10Mean says more than its final value. That of a short run with a
+// step budget, such as a fine-tuning, would be the mean over its whole descent.
+func (s *Summary) HasRecentMean(m Metric) bool {
+	return m.Evaluations > 10 || m.Evaluations > 1 && s.Steps == 0
+}

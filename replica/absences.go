@@ -2,13 +2,15 @@ package replica
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
 	"weir/aggregate"
+	"weir/internal/finding"
 	"weir/internal/semantics"
+	"weir/internal/words"
 	"weir/ledger"
+	"weir/problem"
 )
 
 // Absences records what the absence of workers has meant for a cluster's result.
@@ -64,7 +66,8 @@ func (a *Absences) countEvaluation(clients int) {
 	if clients > a.MaxEvaluators {
 		a.MaxEvaluators, a.FullEvaluations = clients, 0
 	}
-	if a.Evaluations++; clients == a.MaxEvaluators {
+	a.Evaluations++
+	if clients == a.MaxEvaluators {
 		a.FullEvaluations++
 	}
 }
@@ -76,57 +79,57 @@ func (a *Absences) endAbsence(client uint32, version uint64) {
 	delete(a.FirstMissed, client)
 }
 
-// warnIfSimulationDiffers warns of the first command by which a fault takes a run with clients.durations off
-// the path of its simulation. Call it before the command's assignments are recorded.
-func (s *State[T]) warnIfSimulationDiffers(c *ledger.Command, d *ledger.Decision) (warning string) {
+// checkAgreement finds the first command by which a fault takes a run with clients.durations off the path of
+// its simulation. Call it before the command's assignments are recorded.
+func (s *State[T]) checkAgreement(c *ledger.Command, d *ledger.Decision) {
 	j := s.Journal
 	if len(s.config.Clients.Durations) == 0 || j.Absences.HasLeftSimulation || !semantics.Has(s.Ledger.Rules(), semantics.LoggedStandings) {
-		return ""
+		return
 	}
+	var cause finding.Evidence
 	switch {
 	case c.Kind == ledger.Leave && s.Ledger.Started() && s.FindStanding(c.Client) == Absent:
-		warning = fmt.Sprintf("the worker of client %d was away for too long", c.Client)
+		cause = finding.Evidence{"cause": "absence"}
 	case d.Verdict.Decoded() && c.Base > s.Clients[c.Client].Base:
-		warning = fmt.Sprintf("client %d repeated an interrupted round from version %d, not from %d", c.Client, c.Base, s.Clients[c.Client].Base)
+		cause = finding.Evidence{"cause": "repetition", "base": c.Base, "assigned": s.Clients[c.Client].Base}
 	default:
-		return ""
+		return
 	}
-	warning = fmt.Sprintf("this run differs from its simulation from version %d on: %s", s.Ledger.Version(), warning)
-	j.Absences.HasLeftSimulation, j.Warnings = true, append(j.Warnings, warning)
-	return warning
+	j.Absences.HasLeftSimulation = true
+	j.raise(finding.New(finding.UnlikeSimulation, cause).Of(c.Client).With(finding.Evidence{"version": s.Ledger.Version()}))
 }
 
-// listAbsenceWarnings says which versions lack some clients, and why a run has ended for lack of them.
-func (r *Run[T]) listAbsenceWarnings() (warnings []string) {
-	a := r.Journal.Absences
+// listAbsenceFindings says which versions lack some clients, and why a run has ended for lack of them.
+func (j *Journal) listAbsenceFindings(l *ledger.Ledger, p *problem.Description) (all []finding.Finding) {
+	a := j.Absences
+	addAtSites := func(f finding.Finding, clients []uint32) {
+		all = append(all, f.Of(clients...).With(finding.Evidence{"sites": words.ShortList(j.Machines.listSites(clients, nil))}))
+	}
 	if a.Versions > 0 {
 		a.FirstMissed, a.HasMissed = maps.Clone(a.FirstMissed), maps.Clone(a.HasMissed)
 		for client := range a.FirstMissed {
-			a.endAbsence(client, r.Ledger.Version())
+			a.endAbsence(client, l.Version())
 		}
-		clients := slices.Sorted(maps.Keys(a.HasMissed))
-		warnings = append(warnings, fmt.Sprintf("%d of %d versions, from version %d to %d, were made without some sites; absent: %s",
-			a.Versions, r.Ledger.Version(), a.First, a.Last, formatClientsAtSites(clients, r.listSites(clients, nil))))
+		evidence := finding.Evidence{"count": a.Versions, "versions": l.Version(), "first": a.First, "last": a.Last}
+		addAtSites(finding.New(finding.AbsentSites, evidence), slices.Sorted(maps.Keys(a.HasMissed)))
 	}
-	if away := slices.Sorted(maps.Keys(r.Journal.Absences.FirstMissed)); len(away) > 0 && r.Problem != nil && r.Problem.WantsFinalModel &&
-		semantics.Has(r.Ledger.Rules(), semantics.AbsentScriptsAreNamed) {
-		warnings = append(warnings, "a script that was absent at the end may have saved its own weights in place of the final model: "+
-			formatClientsAtSites(away, r.listSites(away, nil)))
+	hasScripts := p != nil && p.WantsFinalModel && semantics.Has(l.Rules(), semantics.AbsentScriptsAreNamed)
+	if away := j.Absences.FirstMissed; len(away) > 0 && hasScripts {
+		addAtSites(finding.New(finding.AbsentScripts, nil), slices.Sorted(maps.Keys(away)))
 	}
-	partial := r.Journal.Coverage.Counted
-	if r.Journal.Coverage.Partial == 0 { // otherwise those have a warning of their own
+	partial := j.Coverage.Counted
+	if j.Coverage.Partial == 0 { // otherwise those have a finding of their own
 		partial = max(partial, a.Evaluations-a.FullEvaluations)
 	}
 	if partial > 0 {
-		warnings = append(warnings, fmt.Sprintf("%d of %d evaluations lack some clients, so the best and final metrics may not hold "+
-			"for all data; clients.csv lists the clients of each", partial, max(a.Evaluations, r.Journal.Coverage.Total)))
+		evidence := finding.Evidence{"count": partial, "evaluations": max(a.Evaluations, j.Coverage.Total)}
+		all = append(all, finding.New(finding.CountedPartialEvaluations, evidence))
 	}
 	if a.Flushes > 0 {
-		warnings = append(warnings, fmt.Sprintf("%d of %d versions have fewer updates than aggregate.size, because clients were retired or excluded",
-			a.Flushes, r.Ledger.Version()))
+		all = append(all, finding.New(finding.UnfilledBuffers, finding.Evidence{"count": a.Flushes, "versions": l.Version()}))
 	}
-	if r.Ledger.Stopped() == ledger.StoppedByClients {
-		warnings = append(warnings, "the run ended early: too few clients are left for aggregate.size and aggregate.separation")
+	if l.Stopped() == ledger.StoppedByClients {
+		all = append(all, finding.New(finding.TooFewClients, nil))
 	}
-	return warnings
+	return all
 }

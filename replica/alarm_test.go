@@ -70,25 +70,3 @@ func TestWeightsFarFromOneAreToldOf(t *testing.T) {
 		}
 	}
 }
-
-func TestClientsWhoseUpdatesAreTooLargeAreNamed(t *testing.T) {
-	shares := []float64{.36, .04, .1, .1, .1, .1, .1, .1}
-	for _, c := range []struct {
-		refused, committed []uint64
-		want               string
-	}{
-		{nil, make([]uint64, 8), ""},
-		{[]uint64{3, 2}, []uint64{3, 0, 9, 9, 9, 9, 9, 9}, ""},
-		{
-			[]uint64{5},
-			[]uint64{1, 9, 9, 9, 9, 9, 9, 9},
-			"client 0, with 36% of the data, barely contributes to the model: 5 updates were refused as too large, and 1 committed; ",
-		},
-		{[]uint64{5, 3, 0, 4, 4, 4, 4, 4}, make([]uint64, 8), "clients 0, 1, 3, 4, 5, 2 more, with 90% of the data, barely contribute to the model: 28 "},
-	} {
-		got := underrepresentedWarning(c.refused, c.committed, shares, oversizedUpdatesWarningFormat)
-		if !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
-			t.Errorf("%v refused, %v committed: %q, want %q", c.refused, c.committed, got, c.want)
-		}
-	}
-}

@@ -1,11 +1,10 @@
 package replica
 
 import (
-	"fmt"
 	"math"
-	"strconv"
 
 	"weir/internal/classify"
+	"weir/internal/diagnose"
 	"weir/internal/semantics"
 	"weir/problem"
 	"weir/protocol"
@@ -87,55 +86,7 @@ func (r *Run[T]) summariseClassification(s *record.Summary) {
 	}
 }
 
-// solePredictionWarning returns a warning if the final model predicts one class for every sample.
-func (r *Run[T]) solePredictionWarning(s *record.Summary) string {
-	if s.Classification == nil || s.Versions == 0 {
-		return ""
-	}
-	return DescribeSolePrediction(s.Classification)
-}
-
 // DescribeSolePrediction says that a classifier predicts one class for every sample, or returns "".
 func DescribeSolePrediction(c *classify.Report) string {
-	class, isSole := c.SolePrediction()
-	if !isSole {
-		return ""
-	}
-	name := strconv.Itoa(class)
-	if class < len(c.Classes) {
-		name = problem.Brief(c.Classes[class])
-	}
-	return fmt.Sprintf("the model predicts the class %s for every sample, so its accuracy is only the share of that class", name)
-}
-
-// maxSilentTiedAUC is the uncertainty of a pooled ROC AUC that needs no warning.
-const maxSilentTiedAUC = 0.005
-
-// mergedScoresWarning returns a warning if the sites' merged bins make the pooled areas inexact.
-func mergedScoresWarning(c *classify.Report) string {
-	if c == nil || c.TiedAUC <= maxSilentTiedAUC {
-		return ""
-	}
-	return fmt.Sprintf("the pooled roc_auc and average_precision are approximate, because sites merge their scores (leaves.samples): "+
-		"the ties alone leave the AUC open by ±%.3f; each site's own values are exact", c.TiedAUC)
-}
-
-// withheldCountsWarning returns a warning if only some sites have sent the counts of a classifier.
-func withheldCountsWarning(latest []problem.Own) string {
-	var without []uint32
-	hasCounts := false
-	for _, own := range latest {
-		isCounted := false
-		for _, m := range own.Metrics {
-			isCounted = isCounted || classify.IsMetric(m.Name)
-		}
-		if hasCounts = hasCounts || isCounted; !isCounted && own.Samples > 0 {
-			without = append(without, uint32(own.Client))
-		}
-	}
-	if !hasCounts || without == nil {
-		return ""
-	}
-	return fmt.Sprintf("ROC AUC, F1 and the like are not pooled, because %s sent no counts: "+
-		"a site needs this release of weir, and as many held-out rows as its leaves.samples", listClients(without))
+	return diagnose.CheckSolePrediction(c).String()
 }

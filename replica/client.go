@@ -48,7 +48,7 @@ func (k *Client) addReportedTimes(c *ledger.Command, r *protocol.Report) (comput
 // report only durations, so clock skew does not matter. With pipelining, the times are computed
 // backwards from the arrival. docs/record.md#times describes the accuracy.
 func (k *Client) estimateRoundTimes(now int64, r *protocol.Report, pipeline bool) Times {
-	started := max(0, k.Assigned+r.Logged+r.Waited-r.Overlapped)
+	started := max(0, k.Assigned+r.Logged+sumIncidents(r.Phases)+r.Waited-r.Overlapped)
 	finished := min(started+r.Computed, now)
 	if pipeline {
 		finished = now

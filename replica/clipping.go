@@ -2,7 +2,6 @@ package replica
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -66,16 +65,6 @@ func (r *Run[T]) summariseClipping() *record.Clipping {
 	slices.SortStableFunc(s.Clients, func(a, b record.ClippedClient) int { return cmp.Compare(a.LowerFactor(), b.LowerFactor()) })
 	s.Clients = s.Clients[:min(len(s.Clients), maxClientsInClippingSummary)]
 	return s
-}
-
-// unfinishedWarmUpWarning returns a warning if the run ended before any update had weight.
-func (r *Run[T]) unfinishedWarmUpWarning() string {
-	heard, needed := r.Ledger.WarmUp()
-	if heard >= needed || r.Journal.Clipping.Ignored == 0 {
-		return ""
-	}
-	return fmt.Sprintf("no update changed the model: aggregate.combine clip needs updates of %d clients first, and %d sent one; "+
-		"run for longer, or bring more clients", needed, heard)
 }
 
 // variances returns the positions of the statistics that PyTorch, Keras and Flax name as variances.

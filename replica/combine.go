@@ -7,8 +7,8 @@ import (
 	"math"
 	"regexp"
 	"slices"
-	"strings"
 
+	"weir/internal/finding"
 	"weir/internal/wire"
 	"weir/ledger"
 	"weir/problem"
@@ -63,8 +63,9 @@ func (r *Run[T]) Combined(next []T, state []byte) *ledger.Decision {
 	trained := r.Model.Trained()
 	proposesStatistics := len(next) > trained && !slices.Equal(next[trained:], r.Model.Statistics())
 	d := r.tallyDecision(now, r.machine.Combine(next))
-	if proposesStatistics && d.Commit != nil {
-		r.warnOfClampedBuffer(next)
+	isClamped := proposesStatistics && d.Commit != nil && r.Ledger.Rules().AveragesValues()
+	if isClamped && !r.Journal.Findings.Has(finding.ClampedBuffer) {
+		r.Journal.raise(checkClampedBuffer(r.Problem.Tensors, next, r.Model.Exact()))
 	}
 	return d
 }
@@ -72,27 +73,21 @@ func (r *Run[T]) Combined(next []T, state []byte) *ledger.Decision {
 // normalisationPattern matches the statistics that the clamp exists for.
 var normalisationPattern = regexp.MustCompile(`(running|moving)_(mean|var|variance)$`)
 
-// warnOfClampedBuffer names the first buffer whose value is not the one that the aggregation program
+// checkClampedBuffer finds the first buffer whose value is not the one that the aggregation program
 // returned, such as a control variate.
-func (r *Run[T]) warnOfClampedBuffer(returned []T) {
-	const subject, roundingError = "the aggregation function's result for ", 1e-4
-	if !r.Ledger.Rules().AveragesValues() ||
-		slices.ContainsFunc(r.Journal.Warnings, func(w string) bool { return strings.HasPrefix(w, subject) }) {
-		return
-	}
-	stored := r.Model.Exact()
-	for _, t := range r.Problem.Tensors {
+func checkClampedBuffer[T vec.Float](tensors []problem.Tensor, returned, stored []T) (none finding.Finding) {
+	const roundingError = 1e-4
+	for _, t := range tensors {
 		if t.Role != problem.Mean || normalisationPattern.MatchString(t.Name) {
 			continue
 		}
 		for i := t.At; i < t.At+t.Size(); i++ {
 			if a, b := float64(returned[i]), float64(stored[i]); math.Abs(a-b) > roundingError*max(1, math.Abs(a)) {
-				r.Journal.Warnings = append(r.Journal.Warnings, fmt.Sprintf("%s%s was clamped to the range of the clients' values, "+
-					"from %.4g to %.4g: to keep it, make the tensor a parameter", subject, t.Name, a, b))
-				return
+				return finding.New(finding.ClampedBuffer, finding.Evidence{"returned": a, "stored": b}).About(t.Name)
 			}
 		}
 	}
+	return none
 }
 
 // On a cluster the leader runs the aggregation program and appends its result to the log. Entries
@@ -157,7 +152,8 @@ func (s *State[T]) applyResultChunk(b []byte, onEffect func(*Effect) error) erro
 	if c.At != uint64(len(s.aggregationProgramResult)) {
 		return onEffect(&s.newestEntryEffect)
 	}
-	if s.aggregationProgramResult = append(s.aggregationProgramResult, c.Part...); c.Rest > 0 {
+	s.aggregationProgramResult = append(s.aggregationProgramResult, c.Part...)
+	if c.Rest > 0 {
 		return onEffect(&s.newestEntryEffect)
 	}
 	if err := s.commitSealedWindow(s.aggregationProgramResult); err != nil {

@@ -1,9 +1,10 @@
 package replica
 
 import (
-	"fmt"
 	"math"
 
+	"weir/config"
+	"weir/internal/finding"
 	"weir/internal/semantics"
 	"weir/problem"
 	"weir/record"
@@ -109,7 +110,7 @@ func (r *Run[T]) judgeCoverage(version uint64) evaluationUse {
 		// A site that never joins would leave the run without a best model. Both that and stop.patience compare
 		// evaluations only with each other, while a target is a value for all data.
 		c.IsBestProvisional = isCompared && !c.HasDecidedAll
-		r.warnIfStopWaits()
+		r.Journal.raise(c.checkStop(&r.config.Stop))
 		if c.IsBestProvisional {
 			return decidesBest
 		}
@@ -128,18 +129,16 @@ func (r *Run[T]) judgeCoverage(version uint64) evaluationUse {
 // minPartialEvaluationsToWarn keeps the restart of a worker from causing a warning.
 const minPartialEvaluationsToWarn = 10
 
-// warnIfStopWaits says during the run that a stop condition needs a missing client.
-func (r *Run[T]) warnIfStopWaits() {
-	c, key := &r.Journal.Coverage, ""
-	if r.config.Stop.Target.Metric != "" {
-		key = "stop.target"
-	} else if r.config.Stop.Patience > 0 && !c.IsBestProvisional {
-		key = "stop.patience"
+// checkStop finds, during the run, that a stop condition needs a missing client.
+func (c *Coverage) checkStop(stop *config.Stop) (none finding.Finding) {
+	switch {
+	case c.Partial != minPartialEvaluationsToWarn:
+	case stop.Target.Metric != "":
+		return finding.New(finding.StopNeedsClient, nil).About("stop.target")
+	case stop.Patience > 0 && !c.IsBestProvisional:
+		return finding.New(finding.StopNeedsClient, nil).About("stop.patience")
 	}
-	if key != "" && c.Partial == minPartialEvaluationsToWarn {
-		r.warnNow(key + " cannot end the run while evaluations lack a client with other data: " +
-			"if a client will not return, use weir nodes retire")
-	}
+	return none
 }
 
 // evaluatesOwnData reports whether each client evaluates on data that only its site has.
@@ -153,15 +152,14 @@ func (r *Run[T]) tracksCoverage() bool {
 	return r.evaluatesOwnData() || r.config.Clients.Capacity() <= maxSites && semantics.Has(r.Ledger.Rules(), semantics.CompleteEvaluations)
 }
 
-// partialEvaluationsWarning returns a warning if any partial evaluation did not count, and otherwise "".
-func partialEvaluationsWarning(c *Coverage) string {
-	switch {
-	case c.Partial == 0:
-		return ""
-	case c.IsBestProvisional:
-		return fmt.Sprintf("%d of %d evaluations lack a site, so they do not count for stop.target, "+
-			"and the best model is that of the other sites' data (%s in versions.csv)", c.Partial, c.Total, record.MissingClients)
+// checkPartial finds partial evaluations that did not count.
+func (c *Coverage) checkPartial() (none finding.Finding) {
+	if c.Partial == 0 {
+		return none
 	}
-	return fmt.Sprintf("%d of %d evaluations lack a site, so they do not count for the best model, stop.target or stop.patience "+
-		"(%s in versions.csv)", c.Partial, c.Total, record.MissingClients)
+	evidence := finding.Evidence{"count": c.Partial, "evaluations": c.Total, "column": record.MissingClients, "loss": "all"}
+	if c.IsBestProvisional {
+		evidence["loss"] = "target"
+	}
+	return finding.New(finding.PartialEvaluations, evidence)
 }

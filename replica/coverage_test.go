@@ -99,8 +99,8 @@ func TestWhatAPartialEvaluationDecides(t *testing.T) {
 			if got := fmt.Sprint(r.Journal.Membership.EarlierBests); got != c.earlier {
 				t.Errorf("the earlier best versions are %s, want %s", got, c.earlier)
 			}
-			warnings := append(r.finalWarnings(&record.Summary{}), r.listAbsenceWarnings()...)
-			if !strings.Contains(strings.Join(warnings, "\n"), c.warning) {
+			warnings := finalCheck{&r.config, r.Ledger, r.Journal, r.Problem, &record.Summary{}}.listFindings()
+			if !strings.Contains(fmt.Sprint(warnings), c.warning) {
 				t.Errorf("no warning has %q: %q", c.warning, warnings)
 			}
 		})

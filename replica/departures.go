@@ -1,10 +1,10 @@
 package replica
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
+	"weir/internal/finding"
 	"weir/ledger"
 )
 
@@ -25,11 +25,7 @@ func (j *Journal) recordDeparture(c *ledger.Command) {
 	}
 	j.Exhausted[c.Client] = true
 	if site, isCutShort := strings.CutPrefix(c.Why, ledger.LeftWithMember); isCutShort {
-		warning := fmt.Sprintf("the script of %s ended first, which ended the training of its whole group: with aggregate.secure, "+
-			"give all scripts the same number of steps, such as max_steps, and not of epochs", site)
-		if !slices.Contains(j.Warnings, warning) {
-			j.Warnings = append(j.Warnings, warning)
-		}
+		j.raise(finding.New(finding.GroupCutShort, nil).On(site))
 	}
 }
 

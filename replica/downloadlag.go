@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -13,17 +12,9 @@ import (
 	"weir/vec"
 )
 
-const (
-	// sketchLength gives distances with a standard error of about 2%, and exact ones for a model that
-	// is no longer. It is a multiple of the blocks in which versions are rounded.
-	sketchLength = 1024
-	// maxLagFraction is the part of the distance travelled by which the published model may lag
-	// without a warning.
-	maxLagFraction = 1. / 3
-	// maxRoundingFraction is the same for the error of compress.down.format. That error has no
-	// preferred direction, and so does less harm.
-	maxRoundingFraction = 1. / 2
-)
+// sketchLength gives distances with a standard error of about 2%, and exact ones for a model that
+// is no longer. It is a multiple of the blocks in which versions are rounded.
+const sketchLength = 1024
 
 // LagMeter measures how far compress.down keeps the published model behind the exact one.
 type LagMeter struct {
@@ -48,7 +39,8 @@ func measureLag[T vec.Float](meter LagMeter, m *ledger.Model[T]) *record.Downloa
 	sketch, lag := scanExactModel(m)
 	vec.Sub(sketch, sketch, meter.InitialSketch)
 	lag.Travelled = math.Sqrt(vec.Norm2(sketch))
-	if lag.Fraction = lag.Distance / lag.Travelled; !vec.Finite([]float64{lag.Fraction, lag.Travelled, lag.Rounding}) {
+	lag.Fraction = lag.Distance / lag.Travelled
+	if !vec.Finite([]float64{lag.Fraction, lag.Travelled, lag.Rounding}) {
 		return nil
 	}
 	return &lag
@@ -74,18 +66,4 @@ func scanExactModel[T vec.Float](m *ledger.Model[T]) (sketch []float64, lag reco
 		published = published[n:]
 	}
 	return sketch, record.DownloadLag{Distance: math.Sqrt(lag.Distance), Rounding: math.Sqrt(lag.Rounding)}
-}
-
-// downloadLagWarning returns a warning if the saved model lacks much of the training.
-func downloadLagWarning(s *record.Summary, c config.Config) string {
-	switch lag := s.DownloadLag; {
-	case lag == nil || s.Error != "":
-	case lag.Rounding > maxRoundingFraction*lag.Travelled:
-		return fmt.Sprintf("compress.down.format %s is coarse for steps this small: rounding changes the saved model by %.0f%% of the "+
-			"distance travelled", c.Compress.Down.Format, 100*lag.Rounding/lag.Travelled)
-	case lag.Fraction > maxLagFraction:
-		return fmt.Sprintf("compress.down has not published all of the training: the saved model lags behind the server's by %.0f%% of "+
-			"the distance travelled", 100*lag.Fraction)
-	}
-	return ""
 }

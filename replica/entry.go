@@ -171,7 +171,7 @@ func (a *Admission) Append(dst []byte) []byte { return append(a.appendHeader(dst
 func (a *Admission) appendHeader(dst []byte) []byte {
 	dst = a.Command.Append(append(dst, byte(AdmissionEntry)))
 	r := &a.Report
-	if before := a.Before | flagWaits(r.Waits) | flagOverlapped(r.Overlapped); len(r.Metrics) == 0 {
+	if before := a.Before | flagWaits(r.Waits) | flagOverlapped(r.Overlapped) | flagPhases(r.Phases); len(r.Metrics) == 0 {
 		dst = binary.LittleEndian.AppendUint32(dst, before)
 	} else {
 		dst = binary.LittleEndian.AppendUint32(dst, before|hasMetricsFlag)
@@ -183,7 +183,7 @@ func (a *Admission) appendHeader(dst []byte) []byte {
 	} {
 		dst = binary.LittleEndian.AppendUint64(dst, v)
 	}
-	return appendOverlapped(appendWaits(dst, r.Waits), r.Overlapped)
+	return appendPhases(appendOverlapped(appendWaits(dst, r.Waits), r.Overlapped), r.Phases)
 }
 
 // DecodeAdmission decodes the body of an AdmissionEntry. The returned frame aliases b.
@@ -208,6 +208,7 @@ func DecodeAdmission(b []byte) (a Admission, err error) {
 	}
 	a.readWaits(&r)
 	a.readOverlapped(&r)
+	a.readPhases(&r)
 	if r.Failed || metrics.CheckReported() != nil {
 		return a, ErrEntry
 	}

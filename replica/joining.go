@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"weir/internal/finding"
 	"weir/internal/semantics"
 	"weir/internal/words"
 	"weir/ledger"
@@ -106,14 +107,14 @@ func (r *Run[T]) restartBest() {
 	r.Ledger.Measured(nil)
 }
 
-// earlierBestsWarning names the models that were the best on other data, or returns "".
-func earlierBestsWarning(versions []uint64) string {
+// checkEarlierBests names the models that were the best on other data.
+func (m *Membership) checkEarlierBests() (none finding.Finding) {
 	var files []string
-	for _, version := range versions {
+	for _, version := range m.EarlierBests {
 		files = append(files, record.SavedModel{Version: version}.Path(""))
 	}
 	if files == nil {
-		return ""
+		return none
 	}
-	return "the best model started again when other clients began to evaluate; the best until then is kept as " + words.ShortList(files)
+	return finding.New(finding.RestartedBest, finding.Evidence{"files": words.ShortList(files)})
 }

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"weir/config"
 	"weir/fleet"
 	"weir/internal/classify"
+	"weir/internal/finding"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
@@ -58,7 +58,7 @@ type Journal struct {
 	Balance    Balance
 	Clipping   Clipping
 	Steps      Steps
-	Warnings   []string // warnings about the run's metrics
+	Warnings   []string // the sentences of Findings, and of the findings of releases up to 0.7.0
 	Clocks     []protocol.Clock
 	ByClient   map[string]record.Spread // distribution of each metric over the clients, at the newest client evaluation
 	Reported   []string                 // names of the custom metrics that clients have reported with their updates
@@ -95,6 +95,10 @@ type Journal struct {
 
 	Machines   Machines // empty in a simulation
 	HasOverlap bool     // clients train during their transfers, which therefore have no times
+
+	Findings    finding.Set       // those that follow from the log, and were made during the run
+	Relayed     finding.Set       // those of trainers, workers and the user's functions
+	newFindings []finding.Finding // bounded like Findings, so nobody has to take them
 
 	rows Rows
 }
@@ -141,12 +145,14 @@ type Open struct {
 func NewJournal(rows Rows, c config.Config) *Journal {
 	j := &Journal{Metrics: map[string]*record.Series{}, Private: c.Privacy.Enabled(), Balance: newBalance(c), rows: rows}
 	j.HasOverlap, j.RecordsDiscounts = c.HidesTransferTimes(), semantics.Has(c.Rules(), semantics.RecordedDiscounts)
-	if j.StepRule = c.Local.StepRule(); j.StepRule.ShortensSlowRounds && c.Clients.Machines != nil {
+	j.StepRule = c.Local.StepRule()
+	if j.StepRule.ShortensSlowRounds && c.Clients.Machines != nil {
 		j.Speeds.Rule = j.StepRule
 	}
 	_, j.HidesSizes = c.Privacy.Client()
 	j.Steps.Warned = c.Combines() || c.IsPooled() // both choose their own step, and have no outer.lr to lower
-	if j.Compressed = !c.Compress.Lossless() && !j.Private; j.Compressed {
+	j.Compressed = !c.Compress.Lossless() && !j.Private
+	if j.Compressed {
 		j.Errors = make([]float64, c.Clients.Count)
 	}
 	return j
@@ -205,7 +211,7 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 		training := at.Finished - at.Started - waits.Process - waits.Evaluation
 		j.Speeds.recordRound(c.Client, report.Steps, training)
 		if plan, isPlanned := j.Plans.Find(c.Client, c.Seq); isPlanned {
-			j.Transfers.recordRound(c.Client, report.Steps, training, at.Started+report.Overlapped-at.Assigned+at.Arrived-at.Finished)
+			j.Transfers.recordRound(c.Client, report.Steps, training, at.measureTransfers(report), report.Logged+report.Phases.Encode)
 			j.Transfers.OverlappedSteps += uint64(plan.EarlySteps)
 		}
 	}
@@ -235,6 +241,7 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 		ProcessSeconds: toSeconds(waits.Process), EvaluationSeconds: toSeconds(waits.Evaluation),
 		FunctionSeconds: toSeconds(waits.Function),
 	}
+	at.addPhases(&row, report)
 	if j.Private {
 		row.Contraction, row.ErrorNorm, row.Eta = math.NaN(), math.NaN(), math.NaN()
 	}
@@ -252,10 +259,6 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 	return j.rows.Update(row)
 }
 
-// tooManyMetricsWarning is compared with the warnings in restored snapshots, so its text must not
-// change.
-var tooManyMetricsWarning = fmt.Sprintf("rounds report metrics of more than %d names: updates.csv has the first ones", problem.MostReported)
-
 // limitReportedMetrics returns those of a round's metrics that have a column in updates.csv. New
 // names get a column until the limit is reached.
 func (j *Journal) limitReportedMetrics(all problem.Metrics) *problem.Metrics {
@@ -267,8 +270,8 @@ func (j *Journal) limitReportedMetrics(all problem.Metrics) *problem.Metrics {
 			kept = append(kept, m)
 		case len(j.Reported) < problem.MostReported:
 			kept, j.Reported = append(kept, m), append(j.Reported, m.Name)
-		case !slices.Contains(j.Warnings, tooManyMetricsWarning):
-			j.Warnings = append(j.Warnings, tooManyMetricsWarning)
+		case !j.Findings.Has(finding.TooManyMetrics):
+			j.raise(finding.New(finding.TooManyMetrics, finding.Evidence{"limit": problem.MostReported}))
 		}
 	}
 	return &kept
@@ -318,11 +321,10 @@ func (j *Journal) recordVersion(c *ledger.Commit, m ledger.Motion, wallSeconds f
 				j.Zero++
 			}
 		}
-		forgotten := forgottenClientsWarning(j.Exhausted.keepAbsent(c.Forgotten), c.Version, j.Warnings)
-		for _, warning := range []string{j.Balance.addCommit(c), j.Steps.addStep(m, &row), forgotten} {
-			if warning != "" {
-				j.Warnings = append(j.Warnings, warning)
-			}
+		j.raise(j.Balance.addCommit(c))
+		j.raise(j.Steps.addStep(m, &row))
+		if forgotten := j.Exhausted.keepAbsent(c.Forgotten); len(forgotten) > 0 {
+			j.raise(finding.New(finding.ForgottenClients, nil).Of(forgotten...).About(nameVersion(c.Version)))
 		}
 		if j.Compressed && len(j.Pending) > 0 {
 			row.Contraction, row.ErrorNorm = 0, 0

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/internal/finding"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/record"
@@ -16,6 +17,8 @@ type Observation struct {
 	Clients []uint32       `json:",omitempty"`
 	Nodes   []record.Node  `json:",omitempty"` // each replaces the previous measurement of its node
 	Events  []record.Event `json:",omitempty"`
+	// Findings may also come in a run with clients.durations, which has no other observations.
+	Findings *finding.Relay `json:",omitempty"`
 }
 
 // Append implements Entry.
@@ -36,6 +39,8 @@ type Machines struct {
 	HostByClient []uint16 // 1 + the index in Workers; 0 if the worker is unknown
 	Nodes        []record.Node
 	Events       []record.Event // the first and the newest events, if there were more than maxRecordedEvents
+
+	RecentTransfers [][]float64 // by index in Workers: the seconds of the newest rounds' transfers
 }
 
 // applyObservation adds an Observation entry to the journal.
@@ -43,6 +48,9 @@ func (s *State[T]) applyObservation(b []byte) error {
 	var o Observation
 	if err := protocol.Decode(b, &o); err != nil {
 		return err
+	}
+	if o.Findings != nil {
+		s.Journal.Relayed.Merge(*o.Findings)
 	}
 	m := &s.Journal.Machines
 	m.placeClients(o.Worker, o.Clients, len(s.Clients))
@@ -102,12 +110,27 @@ func (m *Machines) addRound(c *ledger.Command, at Times, report *protocol.Report
 	w.ComputeSeconds += toSeconds(at.Finished - at.Started)
 	waits := limitWaits(report.Waits, at)
 	w.WaitSeconds += toSeconds(waits.Process + waits.Evaluation)
-	if hasTimedTransfers {
-		w.TransferSeconds += toSeconds(max(0, at.Started+report.Overlapped-at.Assigned-report.Logged) + at.Arrived - at.Finished)
+	if hasTimedTransfers && c.Fault == ledger.None { // nobody has measured a round without an update
+		m.addTransfers(int(m.HostByClient[client]-1), toSeconds(at.measureTransfers(report)))
 	}
 	w.BytesUp += uint64(bytesUp)
 	w.BytesDown += uint64(report.Downloaded)
 	return int(m.HostByClient[client])
+}
+
+// recentTransferRounds is the number of rounds whose median is a worker's RecentTransferSeconds.
+const recentTransferRounds = 7
+
+func (m *Machines) addTransfers(worker int, seconds float64) {
+	m.RecentTransfers = append(m.RecentTransfers, make([][]float64, max(0, worker+1-len(m.RecentTransfers)))...)
+	recent := m.RecentTransfers[worker]
+	recent = append(slices.Delete(recent, 0, len(recent)/recentTransferRounds), seconds)
+	m.RecentTransfers[worker] = recent
+
+	var sorted [recentTransferRounds]float64
+	slices.Sort(sorted[:copy(sorted[:], recent)])
+	w := &m.Workers[worker]
+	w.TransferSeconds, w.RecentTransferSeconds = w.TransferSeconds+seconds, sorted[(len(recent)-1)/2]
 }
 
 // addToSummary copies the machines into a summary.

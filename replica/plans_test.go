@@ -47,7 +47,7 @@ func TestOverlapFollowsTheShortestTransfer(t *testing.T) {
 		transfer int64
 		want     int
 	}{{900, 15}, {75, 8}, {5000, 8}, {75, 8}, {29, 0}} {
-		if transfers.recordRound(1, 30, 300, c.transfer); transfers.countOverlapSteps(1, 30) != c.want {
+		if transfers.recordRound(1, 30, 300, c.transfer, 0); transfers.countOverlapSteps(1, 30) != c.want {
 			t.Errorf("after round %d: %d steps, want %d", i, transfers.countOverlapSteps(1, 30), c.want)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"weir/internal/ending"
+	"weir/internal/finding"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
@@ -229,5 +230,5 @@ func (d *progressDecision[T]) explainExclusions(excluded []uint32, hasPresent bo
 		return ending.Diverged
 	}
 	return Failure(fmt.Sprintf("%s without the excluded %s; client %d: %s",
-		describeObstacle(&d.run.config, d.findObstacle(hasPresent)), listClients(excluded), excluded[0], why))
+		describeObstacle(&d.run.config, d.findObstacle(hasPresent)), finding.ListClients(excluded), excluded[0], why))
 }

@@ -3,9 +3,11 @@ package replica
 import (
 	"math"
 
+	"weir/aggregate"
 	"weir/compress"
 	"weir/config"
 	"weir/fleet"
+	"weir/internal/diagnose"
 	"weir/internal/ending"
 	"weir/internal/semantics"
 	"weir/ledger"
@@ -26,9 +28,8 @@ type Run[T vec.Float] struct {
 	Combining Combining // inputs of the external aggregation program, if the run has one
 	Selecting Selecting // inputs of the external selection program, if the run has one
 
-	config         config.Config
-	machine        *ledger.Machine[T]
-	urgentWarnings []string // each kind is given once, so nobody has to take them
+	config  config.Config
+	machine *ledger.Machine[T]
 }
 
 // NewRun returns a run before its first command, with the initial model start. ledgerConfig is
@@ -55,7 +56,9 @@ func (r *Run[T]) Decide(c ledger.Command, update ...[]byte) *ledger.Decision {
 	if r.listsLostRounds() {
 		r.Journal.Lost.recordLeave(&c, r.Ledger)
 	}
-	r.warnIfResized(&c)
+	if r.Ledger.IsResized(&c) && !r.Journal.HidesSizes {
+		r.Journal.raise(checkResize(&c, r.Ledger))
+	}
 	if c.Kind == ledger.Flush && c.Seq == r.Ledger.Version()+1 && len(r.Journal.Exhausted) == 0 &&
 		semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
 		r.Journal.Absences.Flushes++
@@ -108,13 +111,15 @@ func (r *Run[T]) Version(c *ledger.Commit, wall float64) (record.VersionRow, err
 	if c == nil {
 		j.LagMeter = startLagMeter(r.Model, &r.config)
 	} else {
-		r.warnNow(j.WindowCheck.addCommit(c, r.Model.Motion().Rate, r.Ledger, &r.config))
-		r.checkRareReporter(r.Done(c.Time))
-		r.checkTransferCost(c.Updates)
+		j.raise(j.WindowCheck.addCommit(c, r.Model.Motion().Rate, r.Ledger, &r.config))
+		if !j.Watch.HasRareReporter && !j.HidesSizes && !ownsBlocks(&r.config) {
+			j.Watch.HasRareReporter = j.raise(diagnose.CheckRareReporter(&r.config, r.Ledger, r.Done(c.Time)))
+		}
+		j.raise(j.Transfers.checkCost(c.Updates, j.Plans, &r.config))
 	}
 	row, err := j.recordVersion(c, r.Model.Motion(), wall, r.Evaluates(c))
 	if row.Version == zeroWeightsVersion && r.Ledger.Stopped() == "" {
-		r.warnNow(r.describeZeroWeights())
+		j.raise(r.checkZeroWeights())
 	}
 	return row, err
 }
@@ -130,7 +135,10 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 	if r.Journal.Diverged() != "" {
 		return ledger.Command{Kind: ledger.Stop, Time: now, Why: ending.Diverged}, nil
 	}
-	r.checkFall(version)
+	if j := r.Journal; !j.Watch.HasFallen && !ownsBlocks(&r.config) {
+		name := r.earlyStoppingMetric()
+		j.Watch.HasFallen = j.raise(diagnose.CheckFall(&r.config, name, j.Metrics[name], version))
+	}
 	if use == decidesNothing {
 		return ledger.Command{}, nil
 	}
@@ -251,6 +259,11 @@ func (r *Run[T]) Saved(x []T) record.Model {
 		m.X64 = x
 	}
 	return m
+}
+
+func ownsBlocks(c *config.Config) bool {
+	_, isBlock := c.Aggregate.Weights.(aggregate.Block)
+	return isBlock
 }
 
 func toSeconds(t int64) float64 { return float64(t) / 1e9 }

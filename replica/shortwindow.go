@@ -1,10 +1,9 @@
 package replica
 
 import (
-	"fmt"
-
 	"weir/aggregate"
 	"weir/config"
+	"weir/internal/finding"
 	"weir/internal/semantics"
 	"weir/kind"
 	"weir/ledger"
@@ -22,28 +21,32 @@ type WindowCheck struct {
 	Warning               string
 }
 
-// addCommit returns the warning when, for the first time, most of the recent updates weigh over 1.
+// addCommit returns a finding when, for the first time, most of the recent updates weigh over 1.
 // outerRate is the commit's effective server learning rate, with which a user may have made up for the weights.
-func (w *WindowCheck) addCommit(commit *ledger.Commit, outerRate float64, l *ledger.Ledger, c *config.Config) string {
+func (w *WindowCheck) addCommit(commit *ledger.Commit, outerRate float64, l *ledger.Ledger, c *config.Config) (none finding.Finding) {
 	policy, _ := c.Aggregate.Policy.(aggregate.FedFix)
 	_, isUnbiased := c.Aggregate.Weights.(aggregate.Unbiased)
-	if policy.Period() == 0 || !isUnbiased || w.Warning != "" || !semantics.Has(c.Rules(), semantics.ShortWindowWarning) {
-		return ""
+	isJudged := policy.Period() > 0 && isUnbiased && semantics.Has(c.Rules(), semantics.ShortWindowWarning)
+	if !isJudged || w.Warning != "" {
+		return none
 	}
 	for _, u := range commit.Updates {
-		if w.Updates++; w.Updates == maxJudgedUpdates {
+		w.Updates++
+		if w.Updates == maxJudgedUpdates {
 			w.Updates, w.HeavyUpdates = w.Updates/2, w.HeavyUpdates/2
 		}
 		weight, cycle := commit.Weight(u), l.Standing(u.Client).Cycle
 		if !(weight*min(1, outerRate) > 1) || cycle <= policy.Period() {
 			continue
 		}
-		if w.HeavyUpdates++; w.Updates >= minJudgedUpdates && 2*w.HeavyUpdates > w.Updates {
-			w.Warning = fmt.Sprintf("aggregate.window %s is too short for these rounds: by version %d most updates weigh over 1, "+
-				"so the model overshoots (client %d takes %s, and weighs %.3g)", policy.Window, commit.Version,
-				u.Client, kind.Duration(roundTo3Digits(float64(cycle))), weight)
-			break
+		w.HeavyUpdates++
+		if w.Updates >= minJudgedUpdates && 2*w.HeavyUpdates > w.Updates {
+			f := finding.New(finding.ShortWindow, finding.Evidence{
+				"window": policy.Window, "version": commit.Version, "cycle": kind.Duration(roundTo3Digits(float64(cycle))), "weight": weight,
+			}).Of(u.Client)
+			w.Warning = f.String()
+			return f
 		}
 	}
-	return w.Warning
+	return none
 }

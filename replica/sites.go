@@ -6,24 +6,16 @@ import (
 	"slices"
 
 	"weir/config"
+	"weir/internal/finding"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
 )
 
-// maxResizeWarnings bounds the warnings of a run whose sites keep collecting data.
-const (
-	maxResizeWarnings   = 5
-	resizeWarningPrefix = "the data has changed: "
-)
-
-// warnIfResized says that a client is about to get the weight of another size.
-func (r *Run[T]) warnIfResized(c *ledger.Command) {
-	if !r.Ledger.IsResized(c) || r.Journal.HidesSizes || countWarnings(r.Journal.Warnings, resizeWarningPrefix) >= maxResizeWarnings {
-		return
-	}
-	r.Journal.Warnings = append(r.Journal.Warnings, fmt.Sprintf(resizeWarningPrefix+"client %d has %d samples in place of %.0f, "+
-		"and is weighted by them after version %d", c.Client, c.Samples, r.Ledger.Samples(c.Client), r.Ledger.Version()))
+// checkResize finds that a client is about to get the weight of another size.
+func checkResize(c *ledger.Command, l *ledger.Ledger) finding.Finding {
+	evidence := finding.Evidence{"samples": c.Samples, "before": l.Samples(c.Client)}
+	return finding.New(finding.ResizedClient, evidence).Of(c.Client).About(nameVersion(l.Version()))
 }
 
 // Attendance records a client's absences from a run with own data.

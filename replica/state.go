@@ -2,7 +2,6 @@ package replica
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -52,7 +51,7 @@ type Effect struct {
 	Digest    *Digest
 	Finished  bool
 	Evaluated uint64 // the version that an Evaluation entry belongs to
-	Warning   string // a new warning from the journal, or ""
+	Warning   string // the first new warning, or ""; Journal.TakeNewFindings has them all
 	Fell      int64  // nanoseconds by which the command's time went backwards; 0 from a correct leader
 }
 
@@ -96,6 +95,16 @@ func (s *State[T]) ApplyLogged(entry Logged, onEffect func(*Effect) error) error
 		return err
 	}
 	s.Entries++
+	known := len(s.Journal.Warnings)
+	return s.applyOpenedEntry(entry, k, b, func(e *Effect) error {
+		if warnings := s.Journal.Warnings; len(warnings) > known {
+			e.Warning, known = warnings[known], len(warnings)
+		}
+		return onEffect(e)
+	})
+}
+
+func (s *State[T]) applyOpenedEntry(entry Logged, k Kind, b []byte, onEffect func(*Effect) error) error {
 	switch {
 	case k == CombinedEntry:
 		return s.applyResultChunk(b, onEffect)
@@ -310,11 +319,7 @@ func (s *State[T]) decideAndRecord(e *Effect, c ledger.Command, report *protocol
 	if d := s.failAfterStop(&c); d != nil {
 		return s.recordDecision(e, c, d)
 	}
-	warnings := len(s.Journal.Warnings)
 	d := s.Decide(c, update...)
-	if len(s.Journal.Warnings) > warnings {
-		e.Warning = s.Journal.Warnings[warnings]
-	}
 	if c.Kind == ledger.Admit && report != nil {
 		s.Reported(&c, d, &report.Report)
 		if err := s.recordArrival(&c, d, report, totalBytes(update), protocol.Checksum(update...)); err != nil {
@@ -330,7 +335,7 @@ func (s *State[T]) recordDecision(e *Effect, c ledger.Command, d *ledger.Decisio
 	s.recordAttendance(c)
 	s.recordGroupMember(c)
 	s.recordAbsences(&c, d)
-	e.Warning = cmp.Or(s.warnIfSimulationDiffers(&c, d), e.Warning)
+	s.checkAgreement(&c, d)
 	for _, a := range d.Cancel {
 		s.Clients[a.Client].recordOutcome(protocol.Outcome{Seq: a.Seq, Verdict: ledger.Refused, Reason: ledger.TooOld})
 	}
@@ -352,13 +357,9 @@ func (s *State[T]) recordCommit(e *Effect, commit *ledger.Commit, now int64) err
 	for _, u := range commit.Updates {
 		s.Clients[u.Client].recordOutcome(protocol.Outcome{Seq: u.Seq, Verdict: ledger.Admitted, Version: commit.Version})
 	}
-	warnings := len(s.Journal.Warnings)
 	row, err := s.Version(commit, toSeconds(now))
 	s.versionRow = row
 	e.Version = &s.versionRow
-	if len(s.Journal.Warnings) > warnings {
-		e.Warning = s.Journal.Warnings[warnings]
-	}
 	return err
 }
 
@@ -375,7 +376,8 @@ func (s *State[T]) recordArrival(c *ledger.Command, d *ledger.Decision, report *
 	}
 	k := &s.Clients[c.Client]
 	k.recordOutcome(o)
-	if k.Arrived = c.Time; d.Verdict.Decoded() {
+	k.Arrived = c.Time
+	if d.Verdict.Decoded() {
 		k.Staleness = d.Staleness
 	}
 	s.Journal.Spent(k.addReportedTimes(c, report))
@@ -395,13 +397,9 @@ func (s *State[T]) applyEvaluation(e *Effect, m Evaluation, onEffect func(*Effec
 	if err := s.advanceTime(m.Time, onEffect); err != nil {
 		return err
 	}
-	warnings := len(s.Journal.Warnings)
 	c, err := s.Evaluated(m.Version, m.Metrics, s.Time)
 	if err == nil && c.Kind != 0 {
 		err = s.decideAndRecord(e, c, nil, nil)
-	}
-	if len(s.Journal.Warnings) > warnings {
-		e.Warning = s.Journal.Warnings[warnings]
 	}
 	return err
 }

@@ -1,9 +1,8 @@
 package replica
 
 import (
-	"fmt"
-
 	"weir/config"
+	"weir/internal/finding"
 	"weir/vec"
 )
 
@@ -23,7 +22,7 @@ func WarnOfLateRates[T vec.Float](r *Run[T], earlierConfig []byte) {
 	own, earlier := r.config.Local, config.Local{LRChanges: config.ReadRateChanges(earlierConfig)}
 	first, version := own.ListRateChanges().FindFirstDifference(own.LR, earlier.ListRateChanges()), r.Ledger.Version()
 	if first < version || first == version && r.Ledger.Started() && r.Ledger.Stopped() == "" {
-		r.Journal.Warnings = append(r.Journal.Warnings, fmt.Sprintf("%s states a new rate from version %d, but the run got it only "+
-			"at version %d: the rounds that were trained by then had the earlier rate", config.RateChangesKey, first, version))
+		evidence := finding.Evidence{"key": config.RateChangesKey, "stated": first}
+		r.Journal.raise(finding.New(finding.LateRate, evidence).About(nameVersion(version)))
 	}
 }

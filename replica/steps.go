@@ -1,10 +1,10 @@
 package replica
 
 import (
-	"fmt"
 	"math"
 	"strconv"
 
+	"weir/internal/finding"
 	"weir/ledger"
 	"weir/record"
 	"weir/vec"
@@ -24,19 +24,18 @@ type Steps struct {
 	Warned bool
 }
 
-// addStep writes the diagnostics of a server step into the version's row. It returns a warning the
+// addStep writes the diagnostics of a server step into the version's row. It returns a finding the
 // first time the mean effective learning rate is too high.
-func (s *Steps) addStep(m ledger.Motion, row *record.VersionRow) string {
+func (s *Steps) addStep(m ledger.Motion, row *record.VersionRow) (none finding.Finding) {
 	row.StepCosine, row.OuterRate = roundTo3Digits(cosineSimilarity(m.Step, s.Last)), roundTo3Digits(m.Rate)
 	s.Last = append(s.Last[:0], m.Step...)
 	s.Add(row)
 	mean := s.Rate.Mean(learningRateAveragingVersions)
 	if s.Warned || s.Rate.N < learningRateAveragingVersions || !(mean > maxEffectiveLearningRate) {
-		return ""
+		return none
 	}
 	s.Warned = true
-	return fmt.Sprintf("by version %d server steps are %.2g times as large as the aggregated update, on average over %d versions, "+
-		"through outer.lr and the optimiser's state", row.Version, mean, learningRateAveragingVersions)
+	return finding.New(finding.LongSteps, finding.Evidence{"version": row.Version, "rate": mean, "versions": learningRateAveragingVersions})
 }
 
 // cosineSimilarity returns NaN if either vector is zero or their lengths differ.

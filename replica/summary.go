@@ -10,7 +10,6 @@ import (
 
 	"weir/aggregate"
 	"weir/compress"
-	"weir/config"
 	"weir/config/advice"
 	"weir/internal/ending"
 	"weir/internal/semantics"
@@ -37,7 +36,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		Name: r.config.Name, Kind: e.Kind, Seed: r.config.Seed, Clients: clients, Parameters: len(x),
 		Versions: l.Version(), WallSeconds: e.Wall, VirtualSeconds: toSeconds(e.Now), WindowSeconds: toSeconds(l.Period()),
 		StoppedBy: e.StoppedBy, ModelDigest: r.Model.Digest(), Metrics: j.Summaries(), ByClient: j.ByClient, TimeToTarget: j.Target,
-		Updates: r.Counts(), Samples: j.Samples, Steps: l.SpentSteps(), Warnings: slices.Clone(j.Warnings),
+		Updates: r.Counts(), Samples: j.Samples, Steps: l.SpentSteps(),
 		Bytes: record.ByteCounts{
 			Up: j.BytesUp, Down: j.BytesDown, UpUncompressed: j.Sent * dense, DownUncompressed: j.Downloads * dense,
 		},
@@ -56,7 +55,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 	s.Privacy = r.config.PrivacyStatement(e.Kind == "cluster", noise)
 	if r.Problem != nil {
 		s.Data, s.Measures = r.config.DescribeData(r.Problem), r.declaredMetrics()
-		s.Warnings, s.Choices = append(s.Warnings, r.Problem.Warnings...), slices.Clone(r.Problem.Choices)
+		s.Choices = slices.Clone(r.Problem.Choices)
 		s.Partition, s.ClientNames, s.CodeDigest = r.Problem.Partition, r.Problem.ClientNames, r.Problem.CodeDigest
 		s.XStarDistance = distanceToOptimum(x, r.Problem.Optimum)
 	}
@@ -74,11 +73,11 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		s.Error = e.Error.Error()
 	}
 	if why := r.divergenceReason(e); why != "" && e.Error == nil {
-		s.StoppedBy = ending.Diverged
-		s.Error = fmt.Sprintf("diverged by version %d: %s%s", s.Versions, why, advice.After("; ", advice.NameStepSizes(r.config)))
+		s.StoppedBy, s.Divergence = ending.Diverged, why+advice.After("; ", advice.NameStepSizes(r.config))
+		s.Error = fmt.Sprintf("diverged by version %d: %s", s.Versions, s.Divergence)
 	}
-	s.Warnings = append(s.Warnings, r.finalWarnings(&s)...)
-	s.Warnings = append(s.Warnings, r.listAbsenceWarnings()...)
+	s.AddFindings(j.ListFindings(r.Problem)...)
+	s.AddFindings(finalCheck{&r.config, l, j, r.Problem, &s}.listFindings()...)
 	if len(x) <= 1000 {
 		for _, v := range x {
 			s.Theta = append(s.Theta, float64(v))
@@ -125,58 +124,12 @@ func (r *Run[T]) divergenceReason(e End) string {
 	return "the model is not a number"
 }
 
-// finalWarnings returns the warnings that can only be determined at the end of a run.
-func (r *Run[T]) finalWarnings(s *record.Summary) []string {
-	j, committed := r.Journal, r.Ledger.Participation(nil)
-	_, shares := r.Ledger.Shares()
-	all := []string{
-		cmp.Or(underrepresentedWarning(j.TooLarge, committed, shares, oversizedUpdatesWarningFormat), refusalsWarning(j.TooLarge)),
-	}
-	if len(j.Late) > 0 && !r.config.Compress.Mean() { // the update memory uses late updates too
-		all = append(all, underrepresentedWarning(j.Late, committed, shares, lateUpdatesWarningFormat(r.config)))
-	}
-	all = append(all, failedRoundsWarning(j.Failed, committed), missingMetricsWarning(j, r.Problem, r.config.Evaluate.By))
-	all = append(all, partialEvaluationsWarning(&j.Coverage), earlierBestsWarning(j.Membership.EarlierBests))
-	if r.config.HasOwnTables() {
-		all = append(all, withheldCountsWarning(j.Coverage.Latest), mergedScoresWarning(j.latestClassification()))
-	}
-	if s.Error == "" && config.IsStopCondition(s.StoppedBy) {
-		all = append(all, r.missingClientsWarning(committed, shares))
-	}
-	if s.Error == "" && len(j.Latest) > 0 && j.AtFinish.lacksFinalMetrics() {
-		all = append(all, fmt.Sprintf("no worker has evaluated the final model, version %d: the reported metrics are from an earlier version", s.Versions))
-	}
-	if s.Error == "" && j.Coverage.Partial == 0 { // an error or a missing site is more informative than these warnings
-		all = append(all, cmp.Or(
-			r.unfinishedWarmUpWarning(),
-			zeroUpdatesWarning(j.Zero, s.Updates.Committed, r.Problem), r.overstepWarning(s),
-			noProgressWarning(s, r.config), lossIncreaseWarning(s, r.config), r.worseThanInitialWarning(s), r.noGainWarning(s),
-		), r.solePredictionWarning(s))
-	}
-	all = append(all, r.unknownMetricWarning(), r.unusedRoundsWarning(committed), largeDownloadsWarning(s.Bytes, r.config),
-		downloadLagWarning(s, r.config))
-	return slices.DeleteFunc(all, func(warning string) bool { return warning == "" })
-}
-
 // declaredMetrics returns the names of the metrics that the problem declares.
 func (r *Run[T]) declaredMetrics() (names []string) {
 	if r.Problem == nil {
 		return nil
 	}
 	return r.Problem.RankMetrics(slices.Collect(maps.Keys(r.Journal.Metrics)))
-}
-
-// unknownMetricWarning returns a warning if the config names a metric that a problem with open metrics
-// never reported, or "".
-func (r *Run[T]) unknownMetricWarning() string {
-	for _, name := range []string{r.config.Stop.Target.Metric, r.config.Checkpoint.Best} {
-		if r.Problem != nil && r.Problem.OpenMetrics && name != "" && r.Journal.Metrics[name] == nil {
-			reported := slices.DeleteFunc(r.declaredMetrics(), func(name string) bool { return r.Journal.Metrics[name] == nil })
-			return fmt.Sprintf("the config names the metric %s, which no evaluation reported: the run has %s", name,
-				cmp.Or(strings.Join(reported, ", "), "none"))
-		}
-	}
-	return ""
 }
 
 func compareClocksByMachine(a, b protocol.Clock) int {
@@ -256,7 +209,7 @@ func (r *Run[T]) aggregationBias() record.Bias {
 	b.IsOfOfferedWeights = r.config.Combines() && semantics.Has(l.Rules(), semantics.MarkedOfferedWeights)
 	knowsSizes := (r.Problem == nil || !r.Problem.Unweighted) && !r.Journal.HidesSizes
 	weighed := weighSharesByWork(achieved, target, fillInSamples(r.Journal.Work, l.Rules()))
-	if weighed != nil && knowsSizes && !r.ownsBlocks() {
+	if weighed != nil && knowsSizes && !ownsBlocks(&r.config) {
 		b.OfWeights, achieved = new(aggregate.TotalVariation(achieved, target)), weighed
 	}
 	if len(committed) == clients { // otherwise not all clients have registered

@@ -2,10 +2,11 @@ package replica
 
 import (
 	"encoding/binary"
-	"fmt"
 	"math"
 	"slices"
 
+	"weir/config"
+	"weir/internal/finding"
 	"weir/internal/wire"
 	"weir/ledger"
 )
@@ -29,7 +30,8 @@ type Transfers struct {
 // ClientTransfers has the times of a client's newest rounds.
 type ClientTransfers struct {
 	Rounds    int
-	Nanos     [transferSamples]float64 // for the download and the upload
+	Nanos     [transferSamples]float64 // all time beside the training, except incidents
+	LinkNanos [transferSamples]float64 // of that, the download and the upload
 	StepNanos [transferSamples]float64
 }
 
@@ -39,11 +41,12 @@ func (c *ClientTransfers) findTimes() (transfer, step float64) {
 	return slices.Min(c.Nanos[:n]), slices.Min(c.StepNanos[:n])
 }
 
-func (t *Transfers) recordRound(client uint32, steps int, trainingNanos, transferNanos int64) {
+func (t *Transfers) recordRound(client uint32, steps int, trainingNanos, transferNanos, otherNanos int64) {
 	t.Clients = append(t.Clients, make([]ClientTransfers, max(0, int(client)+1-len(t.Clients)))...)
 	c := &t.Clients[client]
 	i := c.Rounds % transferSamples
-	c.Nanos[i], c.StepNanos[i] = float64(max(0, transferNanos)), float64(max(1, trainingNanos))/float64(max(1, steps))
+	c.Nanos[i], c.LinkNanos[i] = float64(max(0, transferNanos+otherNanos)), float64(max(0, transferNanos))
+	c.StepNanos[i] = float64(max(1, trainingNanos)) / float64(max(1, steps))
 	c.Rounds++
 }
 
@@ -59,22 +62,22 @@ func (t *Transfers) countOverlapSteps(client uint32, steps int) int {
 	return int(min(math.Ceil(transfer/step), maxOverlappedShare*float64(steps)))
 }
 
-// checkTransferCost warns once if the transfers of a pooled run cost more than its machines gain. For a
+// checkCost finds, once, that the transfers of a pooled run cost more than its machines gain. For a
 // total speed S the run needs about sqrt(S) times the steps of one machine, so it loses if its fastest
 // machine trains for less than 1/sqrt(S) of the time.
-func (r *Run[T]) checkTransferCost(updates []ledger.Update) {
-	t := &r.Journal.Transfers
-	if t.HasWarned || len(updates) < 2 || !r.config.IsPooled() {
-		return
+func (t *Transfers) checkCost(updates []ledger.Update, plans RoundPlans, c *config.Config) (none finding.Finding) {
+	if t.HasWarned || len(updates) < 2 || !c.IsPooled() {
+		return none
 	}
 	var total, mostSteps, fastestStep, round, longestTransfer float64
 	for _, u := range updates {
 		client := u.Client
 		if int(client) >= len(t.Clients) || t.Clients[client].Rounds < transferSamples {
-			return
+			return none
 		}
-		plan := r.Journal.Plans[client]
-		transfer, step := t.Clients[client].findTimes()
+		plan := plans[client]
+		_, step := t.Clients[client].findTimes()
+		transfer := slices.Min(t.Clients[client].LinkNanos[:])
 		steps := float64(plan.Steps)
 		if steps > mostSteps || steps == mostSteps && step < fastestStep {
 			mostSteps, fastestStep = steps, step
@@ -84,22 +87,22 @@ func (r *Run[T]) checkTransferCost(updates []ledger.Update) {
 	}
 	training := float64(mostSteps * fastestStep)
 	round += training
-	full := r.config.Local.CountFullSteps()
+	full := c.Local.CountFullSteps()
 	if mostSteps < float64(full) || training*math.Sqrt(total/mostSteps) >= round { // the last rounds are short on purpose
-		return
+		return none
 	}
 	t.HasWarned = true
-	key := "local.steps"
-	if r.config.Local.StepsBySpeed > 0 {
-		key = "local.steps_by_speed"
+	evidence := finding.Evidence{
+		"transfer_seconds": longestTransfer / 1e9, "training_seconds": training / 1e9,
+		"key": "local.steps", "steps": math.Ceil(longestTransfer / fastestStep / maxOverlappedShare),
 	}
-	remedy := fmt.Sprintf("raise %s to %.0f", key, math.Ceil(longestTransfer/fastestStep/maxOverlappedShare))
-	if !r.config.Local.TrainsDuringTransfers() && r.config.Uses("local.overlap") {
-		remedy += ", and set local.overlap: auto"
+	if c.Local.StepsBySpeed > 0 {
+		evidence["key"] = "local.steps_by_speed"
 	}
-	r.warnNow(fmt.Sprintf("transfers cost more than the machines gain: a round has %.3g s of them and %.3g s of training, so the fastest "+
-		"machine alone would probably be done sooner; %s, or train on that machine: see docs/few-machines.md#thin-links",
-		longestTransfer/1e9, training/1e9, remedy))
+	if !c.Local.TrainsDuringTransfers() && c.Uses("local.overlap") {
+		evidence["overlap"] = "auto"
+	}
+	return finding.New(finding.CostlyTransfers, evidence)
 }
 
 // hasOverlappedFlag is set in an Admission's encoded Before field if protocol.Report.Overlapped follows the

@@ -6,6 +6,7 @@ import (
 
 	"weir/aggregate"
 	"weir/config"
+	"weir/internal/finding"
 	"weir/internal/words"
 	"weir/protocol"
 )
@@ -48,12 +49,12 @@ type Wait struct {
 	Remedy string   `json:"remedy"`
 }
 
-func (w *Wait) String() string { return w.Reason + "; " + w.Remedy }
+func (w *Wait) String() string { return w.AsFinding().String() }
 
 // DescribeWait returns w with its sites and texts. workers is the cluster file's list, and may be nil.
 func (r *Run[T]) DescribeWait(w Wait, workers []config.Worker) *Wait {
 	const stop = "end the run with weir nodes stop"
-	w.Sites = r.listSites(w.Clients, workers)
+	w.Sites = r.Journal.Machines.listSites(w.Clients, workers)
 	who, hosts := formatClientsAtSites(w.Clients, w.Sites), "their workers"
 	if len(w.Sites) > 0 {
 		hosts = words.ShortList(w.Sites)
@@ -112,10 +113,10 @@ func describeObstacle(c *config.Config, code WaitCode) string {
 }
 
 // listSites returns the names of the clients' workers: from the log, or else from the cluster file.
-func (r *Run[T]) listSites(clients []uint32, workers []config.Worker) (sites []string) {
+func (m *Machines) listSites(clients []uint32, workers []config.Worker) (sites []string) {
 	isUnplaced := map[uint32]bool{}
 	for _, id := range clients {
-		if name := r.Journal.Machines.findWorkerName(int(id)); name != "" {
+		if name := m.findWorkerName(int(id)); name != "" {
 			sites = append(sites, name)
 		} else {
 			isUnplaced[id] = true
@@ -134,12 +135,16 @@ func (r *Run[T]) listSites(clients []uint32, workers []config.Worker) (sites []s
 }
 
 func formatClientsAtSites(clients []uint32, sites []string) string {
-	who := listClients(clients)
-	if len(clients) > maxClientsListedInWarning {
-		who = fmt.Sprintf("%s and %d more", listClients(clients[:maxClientsListedInWarning]), len(clients)-maxClientsListedInWarning)
-	}
 	if len(sites) == 0 {
-		return who
+		return finding.ListClients(clients)
 	}
-	return fmt.Sprintf("%s (%s)", who, words.ShortList(sites))
+	return fmt.Sprintf("%s (%s)", finding.ListClients(clients), words.ShortList(sites))
+}
+
+// DescribeAwaited names the clients and the sites of a described wait.
+func (w *Wait) DescribeAwaited() string { return formatClientsAtSites(w.Clients, w.Sites) }
+
+// AsFinding returns a described wait as a finding.
+func (w *Wait) AsFinding() finding.Finding {
+	return finding.New(finding.Wait, finding.Evidence{"reason": w.Reason, "remedy": w.Remedy}).About(string(w.Code)).Of(w.Clients...)
 }

@@ -1,11 +1,11 @@
 package replica
 
 import (
-	"fmt"
 	"slices"
 
 	"weir/aggregate"
 	"weir/config"
+	"weir/internal/finding"
 	"weir/internal/semantics"
 	"weir/ledger"
 )
@@ -14,22 +14,22 @@ import (
 // have nothing to report in its first rounds.
 const zeroWeightsVersion = 3
 
-// describeZeroWeights returns "" unless clients have trained, and all their updates had the weight 0. An
+// checkZeroWeights finds that clients have trained, and all their updates had the weight 0. An
 // aggregation program may ignore the weights, and clipping has a warning of its own.
-func (r *Run[T]) describeZeroWeights() string {
+func (r *Run[T]) checkZeroWeights() (none finding.Finding) {
 	committed := r.Ledger.Counts().Committed
-	if r.Journal.Zero >= committed || r.config.Combines() || r.config.Aggregate.Clips() || r.config.Compress.Mean() {
-		return ""
+	hasOwnWeights := r.config.Combines() || r.config.Aggregate.Clips() || r.config.Compress.Mean()
+	if r.Journal.Zero >= committed || hasOwnWeights {
+		return none
 	}
 	if achieved, _ := r.Ledger.Shares(); slices.ContainsFunc(achieved, func(share float64) bool { return share != 0 }) {
-		return ""
+		return none
 	}
-	cause := "check aggregate.weights and the section staleness"
+	cause := "weights"
 	if r.config.Aggregate.Weights == (aggregate.Samples{}) && r.Journal.Samples == 0 {
-		cause = "aggregate.weights is samples, but no round has reported any: call run.log(loss, samples=...), " +
-			"return weir.TrainResult(loss, samples, steps), or choose aggregate.weights share"
+		cause = "no_samples"
 	}
-	return fmt.Sprintf("all %d updates have had the weight 0, so the model is the initial one: %s", committed, cause)
+	return finding.New(finding.ZeroWeights, finding.Evidence{"updates": committed, "cause": cause})
 }
 
 // FindZeroWeightsFailure returns why a run that has come to its end is a failure, or "" if it is none.
@@ -38,7 +38,7 @@ func (r *Run[T]) FindZeroWeightsFailure() string {
 	if !config.IsStopCondition(why) && why != ledger.StoppedByScripts || !semantics.Has(r.Ledger.Rules(), semantics.ZeroWeightsFail) {
 		return ""
 	}
-	return r.describeZeroWeights()
+	return r.checkZeroWeights().String()
 }
 
 // failIfWeightsAreZero turns the stop of a decision into an error if the run has trained in vain.

@@ -178,7 +178,7 @@ func describeFastestConfig(c Comparison, clock string) []string {
 		return []string{fmt.Sprintf("No config reached %s%s in most of its runs.", goal, c.Target.averagingPhrase())}
 	}
 	after := func(i int) string {
-		text := "after " + chart.Time(c.Pools[i].Figures["seconds_to_target"].Mean) + " of " + clock
+		text := "after " + chart.Time(c.Pools[i].Figures["seconds_to_target"].Mean) + qualifyTime(clock)
 		if i > 0 && mostly(c.Pools[i], "speedup") {
 			text += fmt.Sprintf(": %s times faster than %s", chart.Number(c.Pools[i].Figures["speedup"].Mean), c.Pools[0].Label)
 		}

@@ -13,10 +13,20 @@ import (
 // next step. Both results are empty if the game converged, or if the problem has no convergence
 // metric.
 func DescribeNonConvergence(l *record.Loaded) (fact, next string) {
+	if fact, next = explainNonConvergence(l); fact != "" {
+		fact = unsettledPrefix + fact
+	}
+	return fact, next
+}
+
+const unsettledPrefix = "has not come to rest: "
+
+// explainNonConvergence is DescribeNonConvergence without that prefix.
+func explainNonConvergence(l *record.Loaded) (fact, next string) {
 	if !l.Summary.Unsettled() {
 		return "", ""
 	}
-	fact = describeFinalResidual(&l.Summary)
+	fact = describeResidual(&l.Summary)
 	if users := l.Summary.DepartedClients; len(users) > 0 {
 		return fact + fmt.Sprintf("; user %d takes no part, but its last powers stay in the game and in the residual", users[0]),
 			"start that user's worker, or leave the user out of problem.file"
@@ -46,7 +56,9 @@ func DescribeNonConvergence(l *record.Loaded) (fact, next string) {
 }
 
 // describeFinalResidual describes how far from convergence a run ended.
-func describeFinalResidual(s *record.Summary) string {
+func describeFinalResidual(s *record.Summary) string { return unsettledPrefix + describeResidual(s) }
+
+func describeResidual(s *record.Summary) string {
 	proof := s.Proof()
-	return fmt.Sprintf("has not come to rest: %s %s at the end", metricLabel(proof), chart.Number(s.Metrics[proof].Final))
+	return fmt.Sprintf("%s %s at the end", metricLabel(proof), chart.Number(s.Metrics[proof].Final))
 }

@@ -15,16 +15,21 @@ const maxCriticalPathClients = 5
 
 // phaseLegends holds the description and colour of each phase of the critical path.
 var phaseLegends = map[causes.Phase]legendEntry{
-	causes.Queue:      {"a version was available, but no client had been assigned to it", "", 7},
-	causes.Log:        {"assignments were being committed to the coordinator's raft log", "", 6},
-	causes.Download:   {"clients were downloading the model", "", 5},
-	causes.Compute:    {"clients were computing", "", 0},
-	causes.Upload:     {"clients were uploading updates", "", 1},
-	causes.Window:     {"updates had arrived, but the next version was not due yet", "", 4},
-	causes.Leader:     {"no update arrived around a change of leader, or a restart", "", 3},
-	causes.Process:    {"a client's core or trainer process was busy with another round, or starting", "", 2},
-	causes.Evaluation: {"a client's trainer process was evaluating", "", 3},
-	causes.Function:   {"the aggregation or selection function was running", "", 4},
+	causes.Queue:       {"a version was available, but no client had been assigned to it", "", 7},
+	causes.Log:         {"assignments were being committed to the coordinator's raft log", "", 6},
+	causes.Download:    {"clients were downloading the model", "", 5},
+	causes.Compute:     {"clients were computing", "", 0},
+	causes.Upload:      {"clients were uploading updates", "", 1},
+	causes.Window:      {"updates had arrived, but the next version was not due yet", "", 4},
+	causes.Leader:      {"no update arrived around a change of leader, or a restart", "", 3},
+	causes.Process:     {"a client's core or trainer process was busy with another round, or starting", "", 2},
+	causes.Evaluation:  {"a client's trainer process was evaluating", "", 3},
+	causes.Function:    {"the aggregation or selection function was running", "", 4},
+	causes.Absent:      {"a client's worker was away", "", 7},
+	causes.Startup:     {"a worker or its trainer was starting", "", 6},
+	causes.Failed:      {"attempts at a round were failing", "", 3},
+	causes.Encode:      {"workers were encoding and saving updates", "", 2},
+	causes.Unexplained: {"no measurement covers this time", "", 7},
 }
 
 // criticalPathSection shows the critical path of a run, broken down by phase and by client.
@@ -35,7 +40,7 @@ func criticalPathSection(r ComparedRun) section {
 	}
 	path := panel{Title: "What the run waited for", Wide: true}
 	var parts []chart.Segment
-	for p := causes.Queue; p <= causes.Function; p++ {
+	for p := causes.Queue; p <= causes.Unexplained; p++ {
 		if v := w.Phases[p]; v >= 0.005 {
 			about := phaseLegends[p]
 			parts = append(parts, chart.Segment{Name: p.String(), Value: v, Color: about.Color, Text: chart.Percent(v)})
@@ -83,13 +88,18 @@ func criticalPathSection(r ComparedRun) section {
 
 // waitNames names the phases that are worth a sentence, to follow "waited for".
 var waitNames = map[string]string{
-	causes.Upload.String():     "uploads",
-	causes.Download.String():   "downloads",
-	causes.Log.String():        "the coordinator's raft log",
-	causes.Leader.String():     "leader elections, or rounds that were open during one",
-	causes.Process.String():    "a process or core that clients share (--workers, problem.processes), or that was starting",
-	causes.Evaluation.String(): "evaluations in the trainer's process (evaluate.every)",
-	causes.Function.String():   "the aggregation or selection function",
+	causes.Upload.String():      "uploads",
+	causes.Download.String():    "downloads",
+	causes.Log.String():         "the coordinator's raft log",
+	causes.Leader.String():      "leader elections, or rounds that were open during one",
+	causes.Process.String():     "a process or core that clients share (--workers, problem.processes), or that was starting",
+	causes.Evaluation.String():  "evaluations in the trainer's process (evaluate.every)",
+	causes.Function.String():    "the aggregation or selection function",
+	causes.Absent.String():      "workers that were away",
+	causes.Startup.String():     "workers or trainers that were starting",
+	causes.Failed.String():      "attempts that failed",
+	causes.Encode.String():      "the encoding and saving of updates",
+	causes.Unexplained.String(): "something that was not measured (unexplained)",
 }
 
 // minSharedProcessShare is the share of the rounds' time from which waiting for a process is mentioned.
@@ -183,7 +193,7 @@ func criticalPathComparison(c Comparison) section {
 			}
 		}
 	}
-	for phase := causes.Queue; phase <= causes.Function; phase++ {
+	for phase := causes.Queue; phase <= causes.Unexplained; phase++ {
 		column(phase.String(), phaseLegends[phase].Color, func(w *causes.Shares) float64 { return w.Phases[phase] })
 	}
 	column("top client", 7, func(w *causes.Shares) float64 {

@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 	"sort"
-	"strings"
 	"time"
 
+	"weir/internal/finding"
 	"weir/protocol"
 	"weir/record"
 	"weir/report/chart"
@@ -105,7 +105,7 @@ func findIncidentEnd(e record.Event, later []record.Event) (seconds float64, isI
 		return e.Time, true
 	case e.Kind == record.WorkerLost:
 		endKind = record.WorkerJoined
-	case e.Kind == record.AlarmRaised && (e.Machine != "" || strings.Contains(e.Text, " failed in round ")):
+	case e.Kind == record.AlarmRaised && (e.Machine != "" || e.Alarm == finding.FailingClient || isFailureOfRelease070(e)):
 		endKind = record.AlarmCleared
 	default:
 		return 0, false

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"weir/internal/finding"
 	"weir/record"
 	"weir/report/causes"
 	"weir/report/chart"
@@ -22,12 +23,11 @@ const minWaitedShare = 0.05
 // DescribeCauses returns a sentence for each cause of a slow cluster, the most costly first.
 func (r ComparedRun) DescribeCauses() (sentences []string) {
 	for _, f := range r.Findings {
+		waited := finding.Evidence{"waited": "share", "share": chart.Percent(f.Share)}
 		if f.Share < minWaitedShare {
-			sentences = append(sentences, describeFinding(f, ", although the run hardly waited for it")+".")
-			continue
+			waited["waited"] = "hardly"
 		}
-		waited := ", and the run waited " + chart.Percent(f.Share) + " of the time for it"
-		sentences = append(sentences, describeFinding(f, waited)+".")
+		sentences = append(sentences, convertCause(f).With(waited).String()+".")
 	}
 	if text := r.DescribeBottleneck(); sentences == nil && text != "" && r.Kind == "cluster" {
 		return []string{"The run waited " + text + "."}
@@ -37,33 +37,40 @@ func (r ComparedRun) DescribeCauses() (sentences []string) {
 
 // DescribeSlowWorkers names the workers of a running cluster that are much slower than the others.
 func DescribeSlowWorkers(totals []record.Worker) (sentences []string) {
-	for _, f := range causes.FindSlowWorkersSoFar(totals) {
-		sentences = append(sentences, describeFinding(f, ""))
+	for _, f := range ListSlowWorkers(totals) {
+		sentences = append(sentences, f.String())
 	}
 	return sentences
 }
 
-// describeFinding describes a slow machine, and appends the clause waited.
-func describeFinding(f causes.Finding, waited string) string {
-	comparison := fmt.Sprintf("%s, against %s on the median", chart.Time(f.Seconds), chart.Time(f.PeerSeconds))
-	switch {
-	case f.Resource == causes.WorkerCompute:
-		return fmt.Sprintf("Worker %s computes slowly (a round takes %s worker)%s", f.Machine, comparison, waited)
-	case f.Resource == causes.WorkerLink && f.Machine != "":
-		return fmt.Sprintf("The link of worker %s is slow (a round's transfers take %s worker)%s", f.Machine, comparison, waited)
-	case f.Resource == causes.WorkerLink:
-		return fmt.Sprintf("Each worker's own link is full at about %s%s", FormatRate(f.Rate), waited)
-	case f.Resource == causes.NodeLink:
-		return fmt.Sprintf("The link of node %s is full at %s%s", f.Machine, FormatRate(f.Rate), waited)
-	case f.Resource == causes.AnyLink:
-		return fmt.Sprintf("The network is full at %s (the limit of node %s's link, or of all workers' links together)%s",
-			FormatRate(f.Rate), f.Machine, waited)
-	case f.PeerSeconds > 0:
-		return fmt.Sprintf("The disk of node %s is slow (a write takes %s node)%s", f.Machine, comparison, waited)
-	case f.Machine != "":
-		return fmt.Sprintf("The disk of node %s takes %s for a write%s", f.Machine, chart.Time(f.Seconds), waited)
+// ListSlowWorkers returns the findings of DescribeSlowWorkers.
+func ListSlowWorkers(totals []record.Worker) (all []finding.Finding) {
+	for _, f := range causes.FindSlowWorkersSoFar(totals) {
+		all = append(all, convertCause(f))
 	}
-	return fmt.Sprintf("Each node's disk takes about %s for a write%s", chart.Time(f.Seconds), waited)
+	return all
+}
+
+// convertCause returns the finding of a slow machine.
+func convertCause(f causes.Finding) finding.Finding {
+	kind, evidence := finding.LimitingDisks, finding.Evidence{"duration": chart.Time(f.Seconds), "median": chart.Time(f.PeerSeconds)}
+	switch rate := (finding.Evidence{"rate": FormatRate(f.Rate)}); {
+	case f.Resource == causes.WorkerCompute:
+		kind = finding.SlowWorker
+	case f.Resource == causes.WorkerLink && f.Machine != "":
+		kind = finding.SlowWorkerLink
+	case f.Resource == causes.WorkerLink:
+		kind, evidence = finding.FullWorkerLinks, rate
+	case f.Resource == causes.NodeLink:
+		kind, evidence = finding.FullNodeLink, rate
+	case f.Resource == causes.AnyLink:
+		kind, evidence = finding.FullNetwork, rate
+	case f.PeerSeconds > 0:
+		kind = finding.SlowNodeDisk
+	case f.Machine != "":
+		kind = finding.LimitingDisk
+	}
+	return finding.New(kind, evidence).On(f.Machine)
 }
 
 // nameFinding names what the run waited for, to follow "of the time for".
@@ -148,6 +155,18 @@ func SelectIncidents(events []record.Event) (all []record.Event) {
 		}
 	}
 	return all
+}
+
+// warningsSection lists the warnings of a run whose banner says something else.
+func warningsSection(l loadedRun) section {
+	if l.endingAlert() == nil {
+		return section{}
+	}
+	p := panel{Wide: true}
+	for _, f := range l.Summary.ListFindings() {
+		p.Items = append(p.Items, listItem{Name: string(f.Kind), Text: f.String()})
+	}
+	return section{ID: "warnings", Title: "Warnings", Panels: []panel{p}}
 }
 
 // eventsSection lists the events of a run that had more than its first election.

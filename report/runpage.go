@@ -23,6 +23,7 @@ func singleRunPage(l loadedRun, c Comparison) page {
 	kind := map[string]string{"sim": "simulated run", "cluster": "run on a cluster"}[s.Kind]
 	sections := nonEmptySections(append(
 		l.resultSections(c.Target),
+		warningsSection(l),
 		eventsSection(l),
 		machinesSection(l, c.Runs[0]),
 		throughputSection(l),
@@ -78,6 +79,14 @@ func (l loadedRun) isWaterFillingGame() bool { return l.Setting("problem.kind") 
 // statusAlert returns the banner for a run that did not end normally or gave warnings, and
 // otherwise nil.
 func (l loadedRun) statusAlert() *alert {
+	if a := l.endingAlert(); a != nil || len(l.Summary.Warnings) == 0 {
+		return a
+	}
+	return &alert{"The run gave a warning.", capitalise(strings.Join(l.Summary.Warnings, "; ")) + "."}
+}
+
+// endingAlert returns the banner for a run that did not end normally, and otherwise nil.
+func (l loadedRun) endingAlert() *alert {
 	s := l.Summary
 	upTo := fmt.Sprintf("The results cover the run up to version %s.", chart.Count(s.Versions))
 	switch s.StoppedBy {
@@ -96,16 +105,12 @@ func (l loadedRun) statusAlert() *alert {
 	case ending.Error:
 		return &alert{fmt.Sprintf("Failed after version %s.", chart.Count(s.Versions)), l.describeError()}
 	}
-	if fact, next := DescribeNonConvergence(l.Loaded); fact != "" {
-		_, why, _ := strings.Cut(fact, ": ") // the title already says the first part
+	if why, next := explainNonConvergence(l.Loaded); why != "" {
 		text := capitalise(why) + "."
 		if next != "" {
 			text += " Next: " + next + "."
 		}
 		return &alert{"The run has not come to rest.", text}
-	}
-	if len(s.Warnings) > 0 {
-		return &alert{"The run gave a warning.", capitalise(strings.Join(s.Warnings, "; ")) + "."}
 	}
 	return nil
 }
@@ -123,10 +128,7 @@ func (l loadedRun) describeError() string {
 	if l.Summary.Error == "" {
 		return "The results cover the run up to that point."
 	}
-	reason := l.Summary.Error
-	if strings.HasPrefix(reason, "diverged") { // the title already names the version
-		_, reason, _ = strings.Cut(reason, ": ")
-	}
+	reason := cmp.Or(l.Summary.Divergence, cutDivergenceOfRelease070(l.Summary.Error)) // the title already names the version
 	return capitalise(strings.TrimSuffix(reason, ".")) + "."
 }
 
@@ -161,17 +163,16 @@ func (l loadedRun) headline() string {
 		}
 		if proof := s.Proof(); proof != "" {
 			end := l.evaluationAt(s.Versions)
-			return fmt.Sprintf("%s %s at the end (version %s), after %s of %s%s.", capitalise(metricLabel(proof)),
-				chart.Number(s.Metrics[proof].Final), chart.Count(end.Version), chart.Time(end.Time), l.NameClock(),
+			return fmt.Sprintf("%s %s at the end (version %s), after %s%s.", capitalise(metricLabel(proof)),
+				chart.Number(s.Metrics[proof].Final), chart.Count(end.Version), chart.Time(end.Time)+qualifyTime(l.NameClock()),
 				describeTraffic(s.Privacy, ", with ", end.BytesUp, end.BytesDown))
 		}
-		return fmt.Sprintf("%s reached its best value of %s (version %s), after %s of %s%s; it averaged %s over the last %s.",
-			capitalise(metricLabel(metric)), chart.Number(m.Best), chart.Count(m.AtBestVersion), chart.Time(at.Time), l.NameClock(),
-			describeTraffic(s.Privacy, ", with ", at.BytesUp, at.BytesDown),
-			chart.Number(m.Last10Mean), l.describeLastEvaluations(m))
+		return fmt.Sprintf("%s reached its best value of %s (version %s), after %s%s%s.",
+			capitalise(metricLabel(metric)), chart.Number(m.Best), chart.Count(m.AtBestVersion), chart.Time(at.Time)+qualifyTime(l.NameClock()),
+			describeTraffic(s.Privacy, ", with ", at.BytesUp, at.BytesDown), l.describeRecentMean(m))
 	}
-	text := fmt.Sprintf("%s from %s in %s of %s. Nothing was evaluated.",
-		plural(s.Versions, "version"), plural(s.Updates.Committed, "update"), chart.Time(s.VirtualSeconds), l.NameClock())
+	text := fmt.Sprintf("%s from %s in %s. Nothing was evaluated.",
+		plural(s.Versions, "version"), plural(s.Updates.Committed, "update"), chart.Time(s.VirtualSeconds)+qualifyTime(l.NameClock()))
 	if s.Kind == "sim" && s.WallSeconds > 0 {
 		text += fmt.Sprintf(" The simulation took %s: %s updates per second.", chart.Time(s.WallSeconds),
 			chart.Number(math.Round(float64(s.Updates.Sent)/s.WallSeconds)))
@@ -558,4 +559,20 @@ func compressionSection(l loadedRun) section {
 		{"Feedback epochs reset", chart.Count(f.EpochsReset), chart.Count(f.Returned) + " updates were returned to the residual"},
 	}})
 	return s
+}
+
+// describeRecentMean returns a clause with a metric's Last10Mean, or "" if that says nothing.
+func (l loadedRun) describeRecentMean(m record.Metric) string {
+	if m.Evaluations > 0 && !l.Summary.HasRecentMean(m) { // earlier builds did not record the count
+		return ""
+	}
+	return fmt.Sprintf("; it averaged %s over the last %s", chart.Number(m.Last10Mean), l.describeLastEvaluations(m))
+}
+
+// qualifyTime returns what follows a duration on a clock: nothing on the real one.
+func qualifyTime(clock string) string {
+	if clock == "time" {
+		return ""
+	}
+	return " of " + clock
 }

@@ -67,7 +67,7 @@ func (t Tail) locateEnd(l loadedRun) float64 {
 // describe names the stretch, such as "80 s to 100 s of virtual time".
 func (t Tail) describe(clock string) string {
 	if t.Of == "time" {
-		return strings.ReplaceAll(chart.Time(t.From)+" to "+chart.Time(t.To), "\u00a0", " ") + " of " + clock
+		return strings.ReplaceAll(chart.Time(t.From)+" to "+chart.Time(t.To), "\u00a0", " ") + qualifyTime(clock)
 	}
 	return t.Of + " " + chart.Number(t.From) + " to " + chart.Number(t.To)
 }

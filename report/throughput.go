@@ -97,9 +97,7 @@ func describeSpeeds(l *record.Loaded) string {
 // DescribeSampleRate gives the samples per second of a run that has taken time, on its own clock.
 func DescribeSampleRate(l *record.Loaded) string {
 	text := chart.Number(float64(l.Summary.Samples)/l.Summary.VirtualSeconds) + " samples a second"
-	if clock := l.NameClock(); clock != "time" {
-		text += " of " + clock
-	}
+	text += qualifyTime(l.NameClock())
 	return text
 }
 

@@ -15,6 +15,7 @@ import (
 	"weir/config"
 	"weir/fleet"
 	"weir/internal/ending"
+	"weir/internal/finding"
 	"weir/internal/forkjoin"
 	"weir/internal/roster"
 	"weir/internal/semantics"
@@ -43,6 +44,7 @@ type run[T vec.Float] struct {
 
 	combiner problem.Combiner[T] // nil unless an external program aggregates updates
 	selector *selectionCaller
+	findings findingRelay
 
 	timeline       timeline
 	previousParams []T                    // copy of the newest parameters, used to update modelDirection
@@ -145,9 +147,7 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 		return nil, err
 	}
 	for _, warning := range d.Warnings {
-		if opt.Warn != nil { // now, and not only in the summary of a long run
-			opt.Warn(errors.New("warning: " + warning))
-		}
+		opt.warn(finding.NewNote(warning)) // now, and not only in the summary of a long run
 	}
 	rules := cfg.Ledger()
 	if !cfg.BoundsSimulation() {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"weir/client"
+	"weir/internal/finding"
 	"weir/internal/roster"
 	"weir/ledger"
 	"weir/replica"
@@ -48,9 +49,11 @@ func (r *run[T]) recordOutcome(f *flight[T], d *ledger.Decision) error {
 
 // recordSize warns of a client that a cluster would exclude for its oversized updates.
 func (r *run[T]) recordSize(id uint32, why ledger.Reason) {
-	if r.roster.RecordDecision(id, why, r.replica.CountClients()) == roster.Excluded && r.opt.Warn != nil {
-		r.opt.Warn(fmt.Errorf("a cluster would now exclude client %d, since %d of its updates have exceeded aggregate.max_norm; "+
-			"the simulation keeps it", id, r.roster.Oversized[id].Refused))
+	if r.roster.RecordDecision(id, why, r.replica.CountClients()) == roster.Excluded {
+		f := finding.New(finding.WouldBeExcluded, finding.Evidence{"updates": r.roster.Oversized[id].Refused}).Of(id)
+		if added, isNew := r.replica.Journal.Relayed.Add(f); isNew {
+			r.opt.warn(added)
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/diagnose"
 	"weir/internal/ending"
 	"weir/ledger"
 	"weir/problem"
@@ -52,15 +53,11 @@ func (r *run[T]) recordVersion(c *ledger.Commit) (next ledger.Command, err error
 	if err == nil && evaluates {
 		next, err = r.recordEvaluation(number, metrics)
 	}
-	for _, warning := range r.replica.TakeUrgentWarnings() {
-		if r.opt.Warn != nil {
-			r.opt.Warn(errors.New("warning: " + warning))
-		}
-	}
+	r.findings.exchange(r.replica.Journal, &r.config, &r.opt)
 	if err == nil && r.opt.Progress != nil {
 		row.Metrics = r.replica.Journal.Latest
 		r.opt.Progress(Progress{
-			Row: row, Done: r.replica.Done(r.timeline.now),
+			Row: row, Done: r.replica.Done(r.timeline.now), MainMetrics: diagnose.ListMainMetrics(&r.config, row.Metrics),
 			EvaluatedVersion: max(1, r.replica.Journal.Evaluated) - 1, Spending: r.replica.Spending(),
 		})
 	}
@@ -74,6 +71,7 @@ func (r *run[T]) recordEvaluation(version uint64, metrics problem.Metrics) (next
 	}
 	copied := len(r.replica.Journal.Membership.EarlierBests)
 	next, err = r.replica.Evaluated(version, metrics, r.timeline.now)
+	r.findings.watchAccuracy(r.replica.Journal, version, &r.opt)
 	if earlier := r.replica.Journal.Membership.EarlierBests; err == nil && len(earlier) > copied && r.opt.CopyBest != nil {
 		err = r.opt.CopyBest(earlier[copied])
 	}
@@ -142,9 +140,13 @@ func (r *run[T]) result(err error) Result {
 		stopped = ending.Error
 	}
 	r.rounds.recordUnfinishedTime()
+	r.findings.exchange(r.replica.Journal, &r.config, &r.opt)
 	s := r.replica.Summary(replica.End{
 		Kind: "sim", Now: r.timeline.now, Wall: r.elapsedSeconds(), StoppedBy: stopped, Error: err, Epochs: r.clients.feedbackResetCount,
 	})
+	if diverged != nil {
+		s.Divergence = diverged.explain()
+	}
 	s.Extra = map[string]float64{"events": float64(r.counters.Events)}
 	result := Result{Summary: s, Saved: r.checkpoints.checkpointExists, States: r.clients.finalClientStates()}
 	result.Model = r.replica.Final()

@@ -8,6 +8,7 @@ import (
 	"weir/config"
 	"weir/config/advice"
 	"weir/fleet"
+	"weir/internal/finding"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
@@ -53,7 +54,10 @@ type Options struct {
 	// Export is the folder in which a trainer saves the final model in its library's format; may be empty.
 	Export string
 	Warn   func(error) // receives non-fatal errors, such as a failed checkpoint or spill write; may be nil
+	// Code identifies the user's programs. A run that resumes with other ones withdraws their earlier findings.
+	Code string
 
+	inbox               *finding.Inbox                                        // has the findings of those programs
 	resumeFrom          *checkpointReader                                     // the open checkpoint, if Resume is set
 	isRepeating         bool                                                  // see repeatToEarlierEnd
 	selector            *selectionCaller                                      // nil starts the selection program with the run
@@ -68,6 +72,7 @@ type Progress struct {
 
 	EvaluatedVersion uint64 // the version of Row's metrics
 	Spending         replica.Spending
+	MainMetrics      []string // those of Row's metrics that a trainer's user watches
 }
 
 // Result is the result of a run.
@@ -89,11 +94,15 @@ type DivergedError struct {
 }
 
 func (e *DivergedError) Error() string {
+	return fmt.Sprintf("diverged after version %d: %s", e.Version, e.explain())
+}
+
+func (e *DivergedError) explain() string {
 	why := e.Why
 	if e.Client >= 0 {
 		why = fmt.Sprintf("the loss or the update of client %d is not a number", e.Client)
 	}
-	return fmt.Sprintf("diverged after version %d: %s%s", e.Version, why, advice.After("; ", e.suggestion))
+	return why + advice.After("; ", e.suggestion)
 }
 
 // newDivergedError returns the error for a run that diverged after the given version.
@@ -135,6 +144,7 @@ func openAndRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 			opt.Machine.Hosted[i] = uint32(i)
 		}
 	}
+	opt.collectFindings()
 	opt.selector = startSelectionCaller(ctx, cfg, opt.Machine)
 	defer opt.selector.close()
 	p, err := config.Open[T](ctx, cfg, opt.Machine)
@@ -157,6 +167,7 @@ func openAndRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 			x = any(result.Model.X64).([]T)
 		}
 		problem.Finish(ctx, p, problem.Ending[T]{Version: result.Summary.Versions, X: x, Export: opt.Export})
+		result.Summary.AddFindings(opt.listLastingFindings(&cfg)...)
 	}
 	return result, errors.Join(err, problem.Close(p))
 }

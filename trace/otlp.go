@@ -163,7 +163,7 @@ func (s *spanExporter) addRound(r roundRow) {
 		return b
 	})
 	for i, phase := range phaseNames {
-		s.addSpan(trace, id, id+phase, phase, at[i], at[i+1], nil)
+		s.addSpan(trace, id, id+phase, phase, r.findPhaseStart(at, i), at[i+1], nil)
 	}
 }
 

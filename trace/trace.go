@@ -20,23 +20,28 @@ import (
 
 // roundRow has the columns of updates.csv that a trace shows.
 type roundRow struct {
-	Client    int     `csv:"client"`
-	Seq       uint64  `csv:"seq"`
-	Base      uint64  `csv:"base"`
-	Assigned  float64 `csv:"assigned"`
-	Started   float64 `csv:"started"`
-	Finished  float64 `csv:"finished"`
-	Arrived   float64 `csv:"arrived"`
-	Verdict   string  `csv:"verdict"`
-	Reason    string  `csv:"reason"`
-	Version   uint64  `csv:"version"`
-	Staleness int     `csv:"staleness"`
-	Weight    float64 `csv:"weight"`
-	Loss      float64 `csv:"loss,omitnan"`
-	Steps     float64 `csv:"steps,omitnan"`    // NaN if withheld
-	BytesUp   float64 `csv:"bytes_up,omitnan"` // NaN if withheld
-	BytesDown int     `csv:"bytes_down"`
-	Worker    int     `csv:"worker,optional"`
+	Client      int     `csv:"client"`
+	Seq         uint64  `csv:"seq"`
+	Base        uint64  `csv:"base"`
+	Assigned    float64 `csv:"assigned"`
+	Started     float64 `csv:"started"`
+	Finished    float64 `csv:"finished"`
+	Arrived     float64 `csv:"arrived"`
+	Absent      float64 `csv:"absent_seconds,optional"`
+	Startup     float64 `csv:"startup_seconds,optional"`
+	Failed      float64 `csv:"failed_seconds,optional"`
+	Encode      float64 `csv:"encode_seconds,optional"`
+	Unexplained float64 `csv:"unexplained_seconds,optional"`
+	Verdict     string  `csv:"verdict"`
+	Reason      string  `csv:"reason"`
+	Version     uint64  `csv:"version"`
+	Staleness   int     `csv:"staleness"`
+	Weight      float64 `csv:"weight"`
+	Loss        float64 `csv:"loss,omitnan"`
+	Steps       float64 `csv:"steps,omitnan"`    // NaN if withheld
+	BytesUp     float64 `csv:"bytes_up,omitnan"` // NaN if withheld
+	BytesDown   int     `csv:"bytes_down"`
+	Worker      int     `csv:"worker,optional"`
 }
 
 // perfettoWriter writes one run as a Perfetto trace. It needs 16 bytes of memory per update, and a
@@ -160,7 +165,7 @@ func (w *perfettoWriter) writeRound(r roundRow) {
 		annotation{"loss", r.Loss}, annotation{"steps", r.Steps},
 		annotation{"bytes_up", r.BytesUp}, annotation{"bytes_down", float64(r.BytesDown)})
 	for i, phase := range phaseNames {
-		w.writeEvent(eventSliceBegin, track, at[i], phase, nil)
+		w.writeEvent(eventSliceBegin, track, r.findPhaseStart(at, i), phase, nil)
 		w.writeEvent(eventSliceEnd, track, at[i+1], "", nil)
 	}
 	w.writeEvent(eventSliceEnd, track, at[3], "", nil)
@@ -194,6 +199,12 @@ func (w *perfettoWriter) computePhaseBoundaries(r roundRow) [4]int64 {
 
 // phaseNames names the intervals between a round's four timestamps.
 var phaseNames = [...]string{"download", "compute", "upload"}
+
+// findPhaseStart returns the start of one of the phaseNames. A transfer begins after the time that was none.
+func (r roundRow) findPhaseStart(at [4]int64, phase int) int64 {
+	other := [...]float64{r.Absent + r.Startup + r.Failed, 0, r.Encode + r.Unexplained}
+	return min(at[phase]+nanoseconds(other[phase]), at[phase+1])
+}
 
 // orderedTimes returns when the round was assigned, started, finished and arrived, in nanoseconds.
 // Cluster timestamps are imprecise, so they are forced into this order and clamped to at least

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weir/kind"
+	"weir/problem"
 )
 
 // Config says how to run the program.
@@ -27,6 +28,8 @@ type Config struct {
 	Print     func(string)  // receives each line that the program prints, in addition to the log; may be nil
 	Warn      func(error)   // receives warnings, such as of rounds that seem to hang; may be nil
 
+	// ShowSteps is that of problem.Machine; it may be nil.
+	ShowSteps func(problem.RoundSteps)
 	// BacksOff restarts a process for about a minute if it has trained before, and now fails to start.
 	BacksOff bool
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"weir/internal/finding"
 )
 
 // A script without keep begins at its first step in every process. If it fails after its first
@@ -19,9 +21,6 @@ const (
 	// maxErrorsAtOneLine holds at any step, in a run that only the script's last step can end.
 	maxErrorsAtOneLine = 10
 )
-
-// earlyEndMessage is in the error of a script that has exited on purpose, to be started again.
-const earlyEndMessage = "the script has ended before the run"
 
 // scriptProgress is what one process of a script has done. Only its reader writes it.
 type scriptProgress struct {
@@ -43,6 +42,11 @@ func (p *scriptProgress) recordResponse(a *response) {
 	}
 }
 
+// hasEndedEarly reports whether the script has exited on purpose, to be started again.
+func (p *scriptProgress) hasEndedEarly(cause *Error) bool {
+	return p.failure != nil && p.failure.HasEndedEarly || isEarlyEndOfRelease070(cause)
+}
+
 // crashLoop compares the ends of one client's processes.
 type crashLoop struct {
 	place    string // the error's line and type; empty for a crash
@@ -56,16 +60,16 @@ type crashLoop struct {
 
 // recordExit notes how a process has ended. If its predecessors have ended alike, it returns either an error
 // that ends the run, or a warning.
-func (l *crashLoop) recordExit(p scriptProgress, exitErr *Error, client int, isUnlimited bool) (warning string, err *Error) {
+func (l *crashLoop) recordExit(p scriptProgress, exitErr *Error, client int, isUnlimited bool) (warning finding.Finding, err *Error) {
 	cause, now, limit := exitErr, crashLoop{from: p.steps, to: p.steps + p.lastRoundSteps}, maxCrashesInOneRound
 	if a := p.failure; a != nil {
 		fields := strings.SplitN(a.Error, ": ", 3) // the message may have numbers that vary
 		now = crashLoop{place: strings.Join(fields[:min(2, len(fields))], ": "), from: a.Step, to: a.Step + 1}
 		cause, limit = a.toError(), maxErrorsAtOneStep
 	}
-	if !p.startsOver || p.steps == 0 || strings.Contains(cause.What, earlyEndMessage) {
+	if !p.startsOver || p.steps == 0 || p.hasEndedEarly(cause) {
 		*l = crashLoop{}
-		return "", nil
+		return warning, nil
 	}
 	l.continueWith(now, p.firstStep)
 	var how string
@@ -75,15 +79,14 @@ func (l *crashLoop) recordExit(p scriptProgress, exitErr *Error, client int, isU
 	case isUnlimited && l.place != "" && l.atPlace >= maxErrorsAtOneLine:
 		how, limit = fmt.Sprintf("%d times at one line", l.atPlace), maxErrorsAtOneLine
 	default:
-		return "", nil
+		return warning, nil
 	}
 	// A run with a limit reaches it although its script starts over, so only an exception shows that the script is wrong.
 	hasRaised := p.failure != nil && !p.failure.IsExplainedInLog
 	if l.atFirstStep < limit || !isUnlimited && !hasRaised {
-		return fmt.Sprintf("the script of client %d has exited %s, and weir starts it again: "+
-			"unless it resumes from its own checkpoints, correct the error, or pass keep", client, how), nil
+		return finding.New(finding.RepeatedExits, finding.Evidence{"reporter": client, "how": how}), nil
 	}
-	return "", &Error{
+	return warning, &Error{
 		What: fmt.Sprintf("of client %d has failed %s, and starts over each time: correct the error, or pass keep so that it continues. It %s",
 			client, how, cause.What),
 		Details: cmp.Or(cause.Details, exitErr.Details), fatal: true, unsupported: true,

@@ -50,7 +50,12 @@ func TestCrashLoop(t *testing.T) {
 		{"with keep", func(int) scriptProgress { return scriptProgress{steps: 5, lastRoundSteps: 5} }, true, 0},
 		{"an exit on purpose", func(int) scriptProgress {
 			p := raised(9, 7)
-			p.failure.Error = "RuntimeError: " + earlyEndMessage
+			p.failure.HasEndedEarly = true
+			return p
+		}, true, 0},
+		{"an exit on purpose, with the package of 0.7.0", func(int) scriptProgress {
+			p := raised(9, 7)
+			p.failure.Error = "RuntimeError: " + "the script has ended before the run"
 			return p
 		}, true, 0},
 	} {
@@ -59,7 +64,7 @@ func TestCrashLoop(t *testing.T) {
 		for i := 1; i <= 30 && got <= 0; i++ {
 			p := c.end(i)
 			warning, err := loop.recordExit(p, &Error{What: "was killed", Details: "its log"}, 2, c.isUnlimited)
-			if warning != "" {
+			if warning.Kind != "" {
 				got = warns
 			}
 			if err != nil {

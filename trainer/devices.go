@@ -2,13 +2,13 @@ package trainer
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
+	"weir/internal/finding"
 	"weir/problem"
 )
 
@@ -25,7 +25,7 @@ func (c *Config) resolveDevices() error {
 	}
 	if inherited == "" || inherited == "-1" {
 		if c.Warn != nil {
-			c.Warn(fmt.Errorf("%s=%s hides all GPUs, so trainers get none of problem.devices", visibleDevicesVar, inherited))
+			c.Warn(finding.New(finding.HiddenGPUs, finding.Evidence{"variable": visibleDevicesVar, "value": inherited}))
 		}
 		c.Devices = slices.Repeat([]string{inherited}, len(c.Devices))
 		return nil
@@ -82,8 +82,9 @@ func (c *Config) divideDevices(clients int) {
 		return
 	}
 	var unused int
-	if c.Devices, unused = DivideDevices(c.Devices, c.Command, cmp.Or(len(c.Hosted), clients)); unused > 0 && c.Warn != nil {
-		c.Warn(fmt.Errorf(`problem.devices: no client gets %d of the GPUs: to give a script several, list them as one entry, such as "0,1"`, unused))
+	c.Devices, unused = DivideDevices(c.Devices, c.Command, cmp.Or(len(c.Hosted), clients))
+	if unused > 0 && c.Warn != nil {
+		c.Warn(finding.New(finding.UnusedGPUs, finding.Evidence{"count": unused}))
 	}
 }
 

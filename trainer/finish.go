@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"weir/internal/finding"
 	"weir/internal/words"
 	"weir/problem"
 )
@@ -91,20 +92,20 @@ func (p *pool) finishProcess(ctx context.Context, r request, fill func([]byte)) 
 	return nil
 }
 
-func (p *pool) explainFailedEnding(ctx context.Context, client int, err error) error {
-	who := "the trainer"
-	if p.config.Isolate {
-		who = fmt.Sprint("the script of client ", client)
-	}
+func (p *pool) explainFailedEnding(ctx context.Context, client int, err error) finding.Finding {
+	f := finding.New(finding.FailedEnding, nil).Quoting(err.Error())
 	if errors.Is(err, ctx.Err()) {
-		return fmt.Errorf("warning: terminated %s, so the files that it writes may be incomplete: %w", who, context.Cause(ctx))
+		f = finding.New(finding.TerminatedEnding, finding.Evidence{"cause": context.Cause(ctx)})
 	}
-	return fmt.Errorf("warning: %s has failed after the run, so the files that it writes may be incomplete: %w", who, err)
+	if p.config.Isolate {
+		return f.Of(uint32(client)).With(finding.Evidence{"who": "script"})
+	}
+	return f.With(finding.Evidence{"who": "trainer"})
 }
 
 // announceWait tells the user why the run has not ended yet.
 func (p *pool) announceWait(limit time.Duration) {
-	what := "the trainer to export the model"
+	evidence := finding.Evidence{"duration": limit, "who": "trainer"}
 	if p.config.Isolate {
 		var clients []string
 		p.mu.Lock()
@@ -112,7 +113,7 @@ func (p *pool) announceWait(limit time.Duration) {
 			clients = append(clients, strconv.Itoa(s.number))
 		}
 		p.mu.Unlock()
-		what = "the scripts of these clients to end: " + words.ShortList(clients)
+		evidence["who"], evidence["scripts"] = "script", words.ShortList(clients)
 	}
-	p.warnOnce("finish", "the run is over; waiting at most %v (problem.exit_timeout) for %s", limit, what)
+	p.warnOnce(finding.New(finding.AwaitedEnding, evidence))
 }

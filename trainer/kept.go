@@ -38,7 +38,8 @@ func (k *keptFiles) open(c *Config) (err error) {
 		return nil
 	}
 	parent := c.Logs
-	if k.isTemporary = parent == ""; k.isTemporary {
+	k.isTemporary = parent == ""
+	if k.isTemporary {
 		parent, err = os.MkdirTemp("", "weir-kept-")
 	}
 	if err == nil {

@@ -57,8 +57,10 @@ type response struct {
 	Metrics  map[string]float64 `json:"metrics"`
 	Warning  string             `json:"warning"`  // a warning to show to the user
 	Warnings []string           `json:"warnings"` // the same, in the last response of a program
+	Findings []reportedFinding  `json:"findings"`
 	reportedError
-	IsExplainedInLog bool `json:"see_log"` // the program has printed its error, and has no traceback
+	IsExplainedInLog bool `json:"see_log"`     // the program has printed its error, and has no traceback
+	HasEndedEarly    bool `json:"ended_early"` // the script has exited on purpose, to be started again
 
 	// FirstStep is the step from which a process with starts_over has continued by itself; negative if that may be any.
 	FirstStep int `json:"first_step"`
@@ -102,6 +104,8 @@ type memoryMessage struct {
 	Slots []int  `json:"slots"`
 	// Cancel holds the offset of each slot's cancel flag, a byte that is non-zero once cancelled.
 	Cancel []int `json:"cancel,omitempty"`
+	// Steps holds the offset of each slot's step counts; see stepCountBytes.
+	Steps []int `json:"steps,omitempty"`
 }
 
 // request is a message about a slot: start, work, evaluate, validate, combine, select or finish.

@@ -3,14 +3,13 @@ package trainer
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"weir/internal/finding"
 	"weir/problem"
 )
 
@@ -22,9 +21,9 @@ type pool struct {
 
 	kept keptFiles
 
-	goroutines    sync.WaitGroup
-	done          chan struct{} // closed when fatalErr is set
-	shownWarnings sync.Map      // the kinds of warnings that were already shown
+	goroutines sync.WaitGroup
+	done       chan struct{} // closed when fatalErr is set
+	findings   finding.Inbox // those that were already shown
 
 	firstReportedDatasetSizes sync.Map    // by client: the size that its first report stated
 	usesEvaluateForValidation atomic.Bool // the program has no validate, so evaluate measures a client's own data
@@ -33,16 +32,15 @@ type pool struct {
 
 	lostTraining atomic.Pointer[error] // what a script has answered to finish; Close returns it
 
-	mu                   sync.Mutex
-	stateChanged         *sync.Cond   // signalled when a slot is freed, a process is ready, or the pool ends
-	sessions             []*session   // one for each running process
-	isProcessSupervised  []bool       // by process number: superviseProcess is running
-	failingStarts        map[int]bool // the processes that are being restarted for up to a minute
-	description          *problem.Description
-	medianRoundTime      time.Duration  // a running estimate; see updateMedianRoundTime
-	crashesByOp          map[string]int // by op: crashes before the first response to that op; -1 afterwards
-	shownWarningPrefixes []string       // first words of the program's warnings that were shown
-	fatalErr             error          // why the pool accepts no more requests, or nil
+	mu                  sync.Mutex
+	stateChanged        *sync.Cond   // signalled when a slot is freed, a process is ready, or the pool ends
+	sessions            []*session   // one for each running process
+	isProcessSupervised []bool       // by process number: superviseProcess is running
+	failingStarts       map[int]bool // the processes that are being restarted for up to a minute
+	description         *problem.Description
+	medianRoundTime     time.Duration  // a running estimate; see updateMedianRoundTime
+	crashesByOp         map[string]int // by op: crashes before the first response to that op; -1 afterwards
+	fatalErr            error          // why the pool accepts no more requests, or nil
 }
 
 // shutDown makes the pool refuse further requests. Only the first reason is kept.
@@ -144,7 +142,7 @@ func (p *pool) recordClientSamples(client, samples int) error {
 func (p *pool) markReady(s *session) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s.ready = true
+	s.ready, s.readyAt = true, time.Now()
 	delete(p.failingStarts, s.number)
 	p.stateChanged.Broadcast()
 }
@@ -210,6 +208,7 @@ func (p *pool) beginRequest(s *session, slot *slot, op string) (median time.Dura
 	if op != "finish" { // Config.ExitTimeout limits that
 		slot.watchdog = s.startWatchdog(p.config.Timeout*time.Duration(s.busySlots), "has not answered for")
 	}
+	clear(slot.steps)
 	s.requestsSent++
 	return p.medianRoundTime
 }
@@ -274,15 +273,18 @@ func (p *pool) releaseSlotLocked(s *session, slot *slot) {
 
 // callWithRetry runs a request, and retries it if the process crashes or hangs.
 func (p *pool) callWithRetry(ctx context.Context, r request, state []byte, fill func([]byte), consume func([]byte, *response) error) error {
-	for failures := 0; ; {
+	for failures, firstAskedAt, hasCrashed := 0, time.Now(), false; ; hasCrashed = true {
 		askedAt := time.Now()
 		s, i, err := p.acquireSlot(ctx, &r)
 		if err != nil {
 			return err
 		}
-		waitForSlot := time.Since(askedAt)
+		wait := WaitMeter{Waited: time.Since(askedAt), Starting: max(0, s.readyAt.Sub(askedAt))}
+		if hasCrashed {
+			wait.Failed = askedAt.Sub(firstAskedAt)
+		}
 		err = s.call(ctx, i, r, state, fill, func(slot []byte, a *response) error {
-			reportWait(ctx, waitForSlot, a.wait)
+			reportWait(ctx, wait, a.wait)
 			return consume(slot, a)
 		})
 		s.activeSlotUsers.Done()
@@ -304,7 +306,7 @@ func (p *pool) callWithRetry(ctx context.Context, r request, state []byte, fill 
 			}
 			return err
 		}
-		p.warnOnce("repeats "+r.Op, "retrying %s, because %s", r.describeWork(), problem.Brief(exitErr.Error()))
+		p.warnOnce(finding.New(finding.Retrying, finding.Evidence{"request": r.describeWork()}).About(r.Op).Quoting(problem.Brief(exitErr.Error())))
 	}
 }
 
@@ -318,30 +320,4 @@ func (p *pool) recordCrash(op string) bool {
 	}
 	p.crashesByOp[op]++
 	return p.crashesByOp[op] > p.config.Retries
-}
-
-// warnOnce warns the user, once for each kind of warning.
-func (p *pool) warnOnce(kind, format string, args ...any) {
-	if _, told := p.shownWarnings.LoadOrStore(kind, true); !told && p.config.Warn != nil {
-		p.config.Warn(fmt.Errorf(format, args...))
-	}
-}
-
-// maxRelayedWarnings limits how many of a program's own warnings are shown.
-const maxRelayedWarnings = 8
-
-// relayWarning shows a program's warning to the user. Every process sends the same warnings, so
-// they are deduplicated by their first word, which names the subject.
-func (p *pool) relayWarning(warning string) {
-	warning = sanitiseLine([]byte(warning[:min(len(warning), maxFailureReasonBytes)]))
-	subject, _, _ := strings.Cut(warning, " ")
-	p.mu.Lock()
-	isNew := len(p.shownWarningPrefixes) < maxRelayedWarnings && !slices.Contains(p.shownWarningPrefixes, subject)
-	if isNew {
-		p.shownWarningPrefixes = append(p.shownWarningPrefixes, subject)
-	}
-	p.mu.Unlock()
-	if isNew && p.config.Warn != nil {
-		p.config.Warn(errors.New(warning))
-	}
 }

@@ -4,13 +4,13 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"weir/internal/finding"
 	"weir/internal/semantics"
 )
 
@@ -51,6 +51,8 @@ type session struct {
 
 	wantsStatistics bool // the updates to aggregate include statistics
 
+	sendsFindings bool // its warnings have kinds; only its reader uses this
+
 	progress scriptProgress
 
 	hasFinalModel atomic.Bool // the process is not restarted after its exit
@@ -63,9 +65,10 @@ type session struct {
 	requestSeqAtExit uint64        // the request in progress at the exit; valid once ended is closed
 
 	// Guarded by the pool's lock:
-	helloReceived bool // the process has sent hello
-	ready         bool // the process has described its model
-	busySlots     int  // number of slots in use
+	helloReceived bool      // the process has sent hello
+	ready         bool      // the process has described its model
+	readyAt       time.Time // set once, before any request
+	busySlots     int       // number of slots in use
 	requestsSent  uint64
 	killReason    *Error // why weir is terminating the process; nil if it exits by itself
 }
@@ -78,6 +81,7 @@ type slot struct {
 	bytes      []byte
 	canary     []byte         // nil if vectors are streamed
 	cancelFlag []byte         // a one-byte flag, non-zero if the request is cancelled; nil if vectors are streamed
+	steps      []byte         // see stepCountBytes; nil if vectors are streamed
 	response   chan *response // capacity 1
 
 	// Guarded by the pool's lock:
@@ -158,9 +162,8 @@ func (p *pool) startSlowRoundWarning(client int, after time.Duration) *time.Time
 		return nil
 	}
 	return time.AfterFunc(after, func() {
-		p.config.Warn(fmt.Errorf(
-			"a round of client %d has taken %v, at least %d times the median: is the trainer hanging? Set problem.timeout to limit rounds",
-			client, after.Round(time.Millisecond), slowRoundMedianMultiplier))
+		evidence := finding.Evidence{"duration": after.Round(time.Millisecond), "ratio": slowRoundMedianMultiplier}
+		p.config.Warn(finding.New(finding.SlowRound, evidence).Of(uint32(client)))
 	})
 }
 
@@ -180,7 +183,7 @@ func (s *session) startSlowRequestWarning(what string, slot *slot) *time.Timer {
 	}
 	kind, after := "setup", 3*minSlowRoundTime
 	warn := func() {
-		p.warnOnce(kind, "%s has not finished after %v: if %s is hanging, set %s to terminate it; its log then shows where", what, after, who, key)
+		p.warnOnce(finding.New(finding.SlowRequest, finding.Evidence{"request": what, "duration": after, "who": who, "key": key}).About(kind))
 	}
 	if slot == nil {
 		return time.AfterFunc(after, warn)
@@ -251,7 +254,7 @@ func (s *session) handshake(in *bufio.Reader) error {
 		return err
 	}
 	if err := p.CompareFrozen(s.pool.description.FrozenDigest); err != nil {
-		s.pool.warnOnce("frozen", "%w", err)
+		s.pool.warnOnce(err)
 	}
 	validates := s.pool.run.MustValidate
 	if d.Validates != nil {
@@ -279,8 +282,7 @@ func (s *session) startHelloTimer() *time.Timer {
 		return s.startWatchdog(max(helloTimeout, timeout), "has not sent hello for")
 	}
 	return time.AfterFunc(helloTimeout, func() {
-		s.pool.warnOnce("hello", "the trainer has run for %v, and has not yet called weir.serve or weir.join: "+
-			"weir keeps waiting, unless problem.timeout sets a limit", helloTimeout)
+		s.pool.warnOnce(finding.New(finding.NoHello, finding.Evidence{"duration": helloTimeout}))
 	})
 }
 
@@ -313,7 +315,7 @@ func (s *session) readHello(in *bufio.Reader) error {
 // allocateSlots creates the slots for vectors of the given size, and tells the program about them.
 func (s *session) allocateSlots(vectorBytes int) error {
 	page := max(4096, os.Getpagesize()) // page-aligned, since the region after the slots is mapped separately
-	stride := (vectorBytes + len(canary) + 1 + page - 1) / page * page
+	stride := (vectorBytes + len(canary) + 1 + 2*stepCountBytes + page - 1) / page * page
 	s.slotCount = SlotCount(int64(vectorBytes))
 	m := memoryMessage{Op: "memory", Slots: make([]int, s.slotCount)}
 	if !s.streamsVectors {
@@ -334,6 +336,8 @@ func (s *session) allocateSlots(vectorBytes int) error {
 			copy(s.slots[i].canary, canary)
 			m.Cancel = append(m.Cancel, i*stride+vectorBytes+len(canary))
 			s.slots[i].cancelFlag = s.slotMemory[m.Cancel[i]:][:1]
+			m.Steps = append(m.Steps, (m.Cancel[i]+stepCountBytes)/stepCountBytes*stepCountBytes)
+			s.slots[i].steps = s.slotMemory[m.Steps[i]:][:stepCountBytes]
 		}
 	}
 	return s.send(context.Background(), m)
@@ -367,11 +371,7 @@ func (s *session) dispatchResponses(in *bufio.Reader) error {
 		if a.IsExplainedInLog && s.log != nil {
 			a.Traceback = s.log.tail()
 		}
-		for _, warning := range append(a.Warnings, a.Warning) {
-			if warning != "" {
-				s.pool.relayWarning(warning)
-			}
-		}
+		s.relayFindings(a)
 		s.pool.deliverResponse(s, a)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"weir/internal/finding"
 	"weir/internal/retry"
 	"weir/problem"
 )
@@ -37,8 +38,8 @@ func (p *pool) superviseProcess(number int) {
 			}
 			if warning, err := loop.recordExit(s.progress, exitErr, number, p.run.IsUnlimited); err != nil {
 				p.shutDown(err)
-			} else if warning != "" {
-				p.warnOnce("repeated exits", "%s", warning)
+			} else {
+				p.warnOnce(warning)
 			}
 		} else {
 			failures++
@@ -48,7 +49,7 @@ func (p *pool) superviseProcess(number int) {
 		if !shouldRetry && p.config.BacksOff && hasTrained && failures > 0 && exitErr.mayPass() {
 			delay, shouldRetry = backoff.RecordFailure(time.Now())
 			p.markFailingStart(number)
-			p.warnOnce("restarts", "restarting the trainer for up to a minute, because %s", problem.Brief(exitErr.Error()))
+			p.warnOnce(finding.New(finding.Restarting, nil).Quoting(problem.Brief(exitErr.Error())))
 		}
 		if !shouldRetry {
 			p.shutDown(exitErr)

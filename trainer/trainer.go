@@ -7,10 +7,12 @@ import (
 	"math"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"unsafe"
 
+	"weir/internal/finding"
 	"weir/internal/safetensors"
 	"weir/internal/semantics"
 	"weir/problem"
@@ -110,6 +112,9 @@ func Open[T vec.Float](ctx context.Context, c Config, r RunInfo) (*Pool[T], erro
 	}
 	if err := p.startProcesses(ctx); err != nil {
 		return nil, errors.Join(err, p.Close())
+	}
+	if c.ShowSteps != nil {
+		p.goroutines.Go(p.watchSteps)
 	}
 	return &Pool[T]{p, p.description}, nil
 }
@@ -237,16 +242,16 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 			return newProtocolError("reports an effective sample size of %g for %d samples", a.ESS, a.Samples)
 		}
 		if r.Steps > 0 && a.Steps > r.Steps && !overlaps {
-			p.warnOnce("steps", "%s: client %d was assigned %d steps, but reports %d, so a simulated round is too short: "+
-				"take round.steps steps, or remove the key", p.run.nameStepKey(), r.Client, r.Steps, a.Steps)
+			evidence := finding.Evidence{"key": p.run.nameStepKey(), "reporter": r.Client, "assigned": r.Steps, "steps": a.Steps}
+			p.warnOnce(finding.New(finding.ExtraSteps, evidence))
 		}
 		if p.run.NeedsESS && a.ESS == 0 && a.Samples > 0 {
-			p.warnOnce("ess", "staleness.kind: ess: client %d reports no effective sample size, so its update is not discounted: "+
-				"report ess, or choose another kind", r.Client)
+			p.warnOnce(finding.New(finding.NoSampleSize, finding.Evidence{"reporter": r.Client}))
 		}
 		report = problem.Report{Loss: a.Loss, RMS: a.RMS, Steps: a.Steps, Samples: a.Samples, ESS: a.ESS, State: a.state, IsLast: a.Last}
 		if p.SizedLater {
-			if report.Size = a.Own; a.Own < 1 {
+			report.Size = a.Own
+			if a.Own < 1 {
 				return newProtocolError("reports the size %d for client %d after a round: must be at least 1", a.Own, r.Client)
 			}
 			p.firstReportedDatasetSizes.LoadOrStore(r.Client, a.Own)
@@ -330,10 +335,11 @@ func (p *Pool[T]) requestMetrics(ctx context.Context, r request, state []byte, x
 		return nil, 0, nil
 	}
 	err = p.callWithRetry(ctx, r, state, fillWith(x), func(_ []byte, a *response) error {
-		if samples = a.Samples; samples < 0 {
+		samples = a.Samples
+		if samples < 0 {
 			return newProtocolError("reports %d evaluated samples: must not be negative", samples)
 		}
-		metrics, err = p.orderMetrics(a.Metrics)
+		metrics, err = p.orderMetrics(a.Metrics, x)
 		return err
 	})
 	return metrics, samples, p.toFailure(err)
@@ -342,12 +348,31 @@ func (p *Pool[T]) requestMetrics(ctx context.Context, r request, state []byte, x
 // maxOpenMetrics limits the metrics of an evaluation that need not be declared.
 const maxOpenMetrics = 256
 
-// orderMetrics returns the measured metrics in the order of the description. It omits a metric that
-// the data cannot provide: one that is missing, or NaN although the loss is finite. NaN values of a
-// diverged model, whose loss is not finite, are kept.
-func (p *Pool[T]) orderMetrics(values map[string]float64) (problem.Metrics, error) {
-	loss, lossIsFinite := values["loss"]
-	lossIsFinite = lossIsFinite && !math.IsNaN(loss) && !math.IsInf(loss, 0)
+// showsDivergence reports whether the model x is not finite, or has losses of which none is. The loss is the
+// metric of that name, or else those that have it in their names, or else those that should fall.
+func (p *Pool[T]) showsDivergence(values map[string]float64, x []T) bool {
+	isFinite := func(name string) bool { return vec.Finite([]float64{values[name]}) }
+	if _, hasLoss := values["loss"]; hasLoss {
+		return !isFinite("loss")
+	}
+	var named, falling []string
+	for name := range values {
+		if strings.Contains(strings.ToLower(name), "loss") {
+			named = append(named, name)
+		} else if !p.LargerIsBetter(name) && !p.IsNeutral(name) {
+			falling = append(falling, name)
+		}
+	}
+	losses := named
+	if losses == nil {
+		losses = falling
+	}
+	return losses != nil && !slices.ContainsFunc(losses, isFinite) || !vec.Finite(x)
+}
+
+// orderMetrics returns the metrics of the model x in the order of the description. It omits a metric that the
+// data cannot provide: one that is missing, or NaN although the model has not diverged.
+func (p *Pool[T]) orderMetrics(values map[string]float64, x []T) (problem.Metrics, error) {
 	metrics, missing := problem.Metrics{}, []string{}
 	for _, name := range p.RankMetrics(slices.Collect(maps.Keys(values))) {
 		v, has := values[name]
@@ -355,9 +380,10 @@ func (p *Pool[T]) orderMetrics(values map[string]float64) (problem.Metrics, erro
 		case !has:
 			missing = append(missing, name)
 		case !problem.MetricName.MatchString(name) || len(metrics) == maxOpenMetrics && p.OpenMetrics:
-			p.warnOnce("metrics", "the metric %q is not recorded: a run has at most %d, named with letters, digits and _",
-				problem.Brief(name), maxOpenMetrics)
-		case !lossIsFinite || !math.IsNaN(v):
+			p.warnOnce(finding.New(finding.UnrecordedMetric, finding.Evidence{"limit": maxOpenMetrics}).Quoting(strconv.Quote(problem.Brief(name))))
+		case math.IsNaN(v) && !p.showsDivergence(values, x):
+			p.warnOnce(finding.New(finding.UndefinedMetric, nil).About(name))
+		default:
 			metrics = append(metrics, problem.Metric{Name: name, Value: v})
 		}
 	}

@@ -10,6 +10,9 @@ import (
 // WaitMeter measures how long a request waits until a process works on it.
 type WaitMeter struct {
 	Waited time.Duration
+	// Starting is the part of Waited in which the process was starting. Failed is the time of earlier attempts,
+	// whose processes have ended.
+	Starting, Failed time.Duration
 
 	servedAt    time.Time     // the end of the wait
 	evaluations *busytime.Log // of the process that has answered; nil if none has
@@ -40,7 +43,7 @@ type serviceTimer struct {
 // recordAnswer returns the wait, since it was sent, of the request that has just been answered.
 func (t *serviceTimer) recordAnswer(s *slot) WaitMeter {
 	waited := max(0, t.lastAnswerAt.Sub(s.startedAt))
-	m := WaitMeter{waited, s.startedAt.Add(waited), &t.evaluations}
+	m := WaitMeter{Waited: waited, servedAt: s.startedAt.Add(waited), evaluations: &t.evaluations}
 	if s.pendingOp == "evaluate" || s.pendingOp == "validate" {
 		t.evaluations.AddSince(m.servedAt)
 	}
@@ -49,9 +52,9 @@ func (t *serviceTimer) recordAnswer(s *slot) WaitMeter {
 }
 
 // reportWait passes a request's wait to the context's meter, if there is one.
-func reportWait(ctx context.Context, forSlot time.Duration, inProcess WaitMeter) {
+func reportWait(ctx context.Context, forSlot, inProcess WaitMeter) {
 	if m, has := ctx.Value(waitMeterKey{}).(*WaitMeter); has {
 		*m = inProcess
-		m.Waited += forSlot
+		m.Waited, m.Starting, m.Failed = m.Waited+forSlot.Waited, forSlot.Starting, forSlot.Failed
 	}
 }

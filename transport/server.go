@@ -223,9 +223,12 @@ const overflowCause = "messages arrive faster than their receiver handles them, 
 	"workers up to 0.6.0 do not wait for their turn to upload, so upgrade them or lower clients.concurrency"
 
 func (l *serverLog) Noticef(format string, v ...any) {
-	if text := fmt.Sprintf(format, v...); strings.Contains(text, "Slow Consumer Detected: MaxPending") {
+	switch text := fmt.Sprintf(format, v...); {
+	case strings.Contains(text, "Slow Consumer Detected: MaxPending"):
 		l.Warnf("%s (%s)", overflowCause, text)
-	} else {
+	case strings.Contains(text, "Slow Consumer Detected: WriteDeadline"):
+		l.Warnf("a receiver has taken no data for too long, so its connection may be closed: check its load and link (%s)", text)
+	default:
 		l.log.Debug("NATS: " + text)
 	}
 }

@@ -44,6 +44,7 @@ type hostedClient[T vec.Float] struct {
 	deliveredSeq     uint64    // sequence number of the newest fully acknowledged update
 	inSendQueue      bool      // the client is in sender.queue
 	grant            uploadGrant
+	phases           roundPhases
 
 	wakeAt       time.Time // when the client next needs attention; zero for never
 	inModelQueue bool      // the client is in worker.awaitingModel
@@ -67,6 +68,10 @@ type activeRound[T vec.Float] struct {
 	queuedAt        time.Time          // when the round last entered the pool
 	inPool          bool               // the round is in the pool
 	cancel          context.CancelFunc // cancels the training
+
+	retryTime  time.Duration // from the first attempt until the last; 0 unless the phaseTimer is on
+	encodingAt time.Time     // when the pool was asked to encode the update
+	timing     protocol.Timing
 }
 
 // isAwaitingModel reports whether the client's round is waiting for its base version.

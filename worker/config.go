@@ -55,6 +55,8 @@ type Config struct {
 	// shutdown then leaves its clients in the run, which still equals its simulation.
 	WillReturn bool
 
+	watch *trainerWatch
+
 	processID   string                        // for tests: the name of this process; random if empty
 	shouldCrash func(crashPoint, uint32) bool // for tests: whether to simulate a crash at this point for this client
 }
@@ -132,6 +134,7 @@ const TrainerLogName = "trainer"
 // The worker follows the semantics version (ledger.Rules) of its run, and inherits the run's value
 // for every key that its own config does not set.
 func Run(ctx context.Context, cfg Config) error {
+	cfg.watch = newTrainerWatch()
 	return joinRun(cfg, true, func(cfg Config) error {
 		if cfg.Run.Problem.Float64() {
 			return openAndServe[float64](ctx, cfg)
@@ -155,7 +158,7 @@ func openAndServe[T vec.Float](ctx context.Context, cfg Config) error {
 		Data: cfg.Data, Logs: filepath.Join(cfg.Dir, "trainers"), Cluster: true, Hosted: cfg.Clients, Processes: cfg.Processes,
 		Devices: cfg.Rules.Devices, Wrap: cfg.Rules.Wrap, AgreeSchema: cfg.negotiateTableSchema, MinRows: cfg.Rules.Samples,
 		OtherData: cfg.Rules.OtherData, UsableColumns: cfg.Rules.Columns, PersonColumn: cfg.Rules.Person,
-		Warn: func(err error) { cfg.Log.Named(TrainerLogName).Warn(err.Error()) },
+		Warn: cfg.warn, ShowSteps: cfg.watch.recordSteps,
 	})
 	if errors.Is(err, errRunStopped) {
 		return nil

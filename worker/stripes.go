@@ -46,7 +46,9 @@ func (from *downloadSource) newPieceRequest(p protocol.Part) pieceRequest {
 	if r.node = s.picker.pickNode(s.router); r.node == nil {
 		return r
 	}
-	if r.conn, r.isStripe = r.node.conn, r.node.name != s.offer.Node; r.isStripe {
+	r.conn = r.node.conn
+	r.isStripe = r.node.name != s.offer.Node
+	if r.isStripe {
 		r.subject = s.subjects.FetchFrom(r.node.name)
 		r.data = encodeNodeRequest(protocol.NodeRequest{Stripe: &protocol.Stripe{Part: p, Bytes: s.offer.Bytes}})
 	}

@@ -61,6 +61,8 @@ type worker[T vec.Float] struct {
 	stateStore *stateStore
 	drain      drain[T]
 	tasks      taskRunner[T]
+	timer      phaseTimer
+	findings   findingSender
 
 	ctx        context.Context // ends all goroutines //nolint:containedctx // ends with run
 	cancel     context.CancelFunc
@@ -87,6 +89,7 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 		cfg.Bulk = cfg.Conn
 	}
 	cfg.Subjects = cfg.Subjects.WithSender(cfg.Name)
+	cfg.watch = cmp.Or(cfg.watch, newTrainerWatch())
 	if cfg.shouldCrash == nil {
 		cfg.shouldCrash = func(crashPoint, uint32) bool { return false }
 	}
@@ -161,6 +164,8 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 // connectComponents gives each component the parts of the worker that it needs.
 func (w *worker[T]) connectComponents(random *rand.Rand) {
 	w.leader = leaderView{cfg: &w.Config}
+	w.timer = phaseTimer{isOn: measuresPhases(&w.Run), leader: &w.leader, startedAt: w.watch.startedAt}
+	w.findings = newFindingSender(&w.Config)
 	w.emulator = emulator[T]{
 		cfg: &w.Config, requiresExactBaseVersion: w.requiresExactBaseVersion, fleet: w.Run.Fleet(w.identity.description),
 	}
@@ -169,7 +174,7 @@ func (w *worker[T]) connectComponents(random *rand.Rand) {
 		results: make(chan *heartbeatExchange, 1), backoff: backoff{random: random},
 	}
 	w.sender = sender[T]{
-		cfg: &w.Config, codec: w.codec, folder: &w.folder, leader: &w.leader, wakeups: &w.wakeups,
+		cfg: &w.Config, codec: w.codec, folder: &w.folder, leader: &w.leader, wakeups: &w.wakeups, timer: &w.timer,
 		outgoing: make(chan outgoingFrame), frameCopied: make(chan struct{}),
 	}
 	w.drain = drain[T]{cfg: &w.Config, wakeLoopAt: w.wakeups.wakeLoopAt, expediteHeartbeat: w.heartbeats.expedite}
@@ -186,7 +191,8 @@ func (w *worker[T]) restoreClients() error {
 	if w.folder, err = registerProcess(w.Dir, cmp.Or(w.processID, newProcessID())); err != nil {
 		return err
 	}
-	os.Remove(filepath.Join(w.Dir, endingFile)) //nolint:errcheck // only a killed worker leaves it
+	os.Remove(filepath.Join(w.Dir, endingFile))                //nolint:errcheck // only a killed worker leaves it
+	os.Remove(filepath.Join(w.Dir, record.WorkerFindingsFile)) //nolint:errcheck // only the run's earlier end leaves it
 	if w.folder.Run != "" {
 		w.leader.subjects = w.Subjects.WithRun(w.folder.Run)
 	}
@@ -239,6 +245,9 @@ func (w *worker[T]) run(ctx context.Context) error {
 	w.leaveRun()
 	err = errors.Join(err, w.saveClients())
 	w.finishTrainers(ctx)
+	if w.finished {
+		w.findings.saveFinal()
+	}
 	if err != nil || !w.finished {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/client"
+	"weir/internal/finding"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/privacy/budget"
@@ -106,7 +107,7 @@ func (w *worker[T]) finishTrainers(ctx context.Context) {
 		return
 	}
 	if w.lacksFinalModel() {
-		w.trainerLog.Warn("warning: the nodes have exited before this worker had the final model, so its scripts end with their own")
+		w.warn(finding.New(finding.MissedFinalModel, nil).On(w.Name))
 		return
 	}
 	e := problem.Ending[T]{Version: w.models.newest.Number, X: w.models.newest.X}

@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"weir/internal/logline"
 	"weir/protocol"
 	"weir/transport"
 )
@@ -85,7 +86,7 @@ func (w *worker[T]) runEventLoop(ctx context.Context) error {
 			return err
 		}
 	}
-	w.Log.Info("the run has stopped", zap.String("by", w.leader.heartbeat.Stopped), zap.Uint64("version", w.leader.heartbeat.Version))
+	w.Log.Info(logline.RunHasStopped, zap.String("by", w.leader.heartbeat.Stopped), zap.Uint64("version", w.leader.heartbeat.Version))
 	return nil
 }
 
@@ -155,6 +156,7 @@ func (w *worker[T]) retryAfterOutage() {
 	if now.Sub(lastContact) < w.leader.lengthenDuration(minOutageDuration) {
 		return
 	}
+	w.timer.resumeTransfers()
 	w.downloader.retryNow()
 	w.tasks.replyWait.cancelRequest()
 	w.heartbeats.failingSince = time.Time{} // the connected server works, so no failover is needed
@@ -184,6 +186,7 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 	}
 	if change.hasNewLeader {
 		w.Log.Info("following a new leader", zap.String("node", b.Node), zap.Uint64("term", b.Term))
+		w.timer.resumeTransfers()
 		w.sender.connectToLeader(b.Node)
 		w.heartbeats.nameTakenSince = time.Time{}
 		w.heartbeats.lists.Reset()
@@ -197,7 +200,8 @@ func (w *worker[T]) handleLeaderHeartbeat(b protocol.Beat) {
 		}
 	}
 	if change.hasStopped || b.Evaluating || b.IsBusy {
-		if w.outcomeDeadline = time.Now().Add(finalOutcomeTimeout); b.Evaluating {
+		w.outcomeDeadline = time.Now().Add(finalOutcomeTimeout)
+		if b.Evaluating {
 			w.outcomeDeadline = time.Now().Add(finalEvaluationTimeout)
 		}
 		w.wakeups.wakeLoopAt(w.outcomeDeadline)

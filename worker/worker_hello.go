@@ -88,7 +88,8 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 	for _, c := range w.clients {
 		c.addDelays(&hello.Delays, now)
 	}
-	hello.Delays.RetriesAllRounds = w.retriesAllRounds()
+	hello.Delays.RetriesAllRounds, hello.Delays.Steps = w.retriesAllRounds(), w.findings.readSteps()
+	hello.Findings = w.findings.buildRelay(w.leader.heartbeat.Term)
 	hello.Delays.TrainingSeconds = w.pool.disk.excludeStall(hello.Delays.TrainingSeconds)
 	for _, id := range w.excludedClients {
 		if hello.Covers(id) {
@@ -151,6 +152,8 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	w.heartbeats.nameTakenSince = time.Time{}
 	w.handleLeaderHeartbeat(g.answer.Beat)
 	w.heartbeats.lists.RecordExchange(&g.hello, &g.answer)
+	w.findings.acknowledge(g.hello.Findings, g.answer.Term)
+	w.timer.recordReply(g)
 	w.leader.term, w.leader.maxUngrantedBytes = g.answer.Term, g.answer.MaxUngrantedBytes
 	if w.joinedAt.IsZero() {
 		w.joinedAt = time.Now()
@@ -171,7 +174,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	}
 	w.emulator.runFastestStepNanos = g.answer.Step
 	if err := w.identity.description.CompareFrozen(g.answer.Frozen); err != nil {
-		w.frozenWarning.Do(func() { w.trainerLog.Warn(err.Error()) })
+		w.frozenWarning.Do(func() { w.warn(err) })
 	}
 	w.heartbeats.clockSample = protocol.Exchange{Time: g.answer.Time, Sent: g.sentAt.UnixNano(), Heard: g.answeredAt.UnixNano()}
 	for _, n := range g.answer.Clients {
@@ -182,7 +185,8 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	}
 	w.startTask(g.answer.Task)
 	w.heartbeats.nextClientID = g.hello.Until
-	if w.heartbeats.urgentLeft = max(w.heartbeats.urgentLeft-1, 0); w.heartbeats.urgentLeft > 0 {
+	w.heartbeats.urgentLeft = max(w.heartbeats.urgentLeft-1, 0)
+	if w.heartbeats.urgentLeft > 0 {
 		w.heartbeats.nextAt = time.Now()
 		return nil
 	}

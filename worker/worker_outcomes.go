@@ -10,6 +10,7 @@ import (
 
 	"weir/client"
 	"weir/config/advice"
+	"weir/internal/finding"
 	"weir/ledger"
 	"weir/protocol"
 )
@@ -46,16 +47,18 @@ func (w *worker[T]) applyClientNotification(c *hostedClient[T], n protocol.Note,
 
 // reconcileSavedState compares a client's saved state with the ledger at the first contact.
 func (w *worker[T]) reconcileSavedState(c *hostedClient[T], n protocol.Note) {
-	why := "the client's saved state does not match the run"
+	evidence := finding.Evidence{"state": "other"}
 	if c.Memory == nil {
-		why = "the client has no saved state"
+		evidence["state"] = "none"
 	}
 	// There is no feedback to lose if the ledger has the checksum of a group's update, or an update that was never saved.
 	if mayLackUpdate := w.pool.group != nil || w.pool.isRepeatable(&c.Client); c.Recognise(n) && !mayLackUpdate {
 		if len(c.State) == 0 {
-			why += ", so any client.state is lost"
+			evidence["lost"] = "client.state"
 		}
-		w.Log.Warn(why+"; starting with an empty feedback memory", zap.Uint32("client", c.id), zap.Uint32("epoch", c.Memory.Epoch()))
+		f := finding.New(finding.LostClientState, evidence).Of(c.id)
+		w.watch.findings.Receive(f)
+		w.Log.Warn(f.String(), zap.Uint32("client", c.id), zap.Uint32("epoch", c.Memory.Epoch()))
 	}
 }
 

@@ -44,8 +44,11 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 		w.wakeups.wakeClientAt(c, c.retrier.nextAttempt)
 		return
 	}
-	r.inPool, r.queuedAt = true, now
-	if c.lastRoundWithBaseModel = c.Working; w.requiresExactBaseVersion {
+	if w.timer.isOn && !r.queuedAt.IsZero() {
+		r.retryTime += now.Sub(r.queuedAt)
+	}
+	r.inPool, r.queuedAt, c.lastRoundWithBaseModel = true, now, c.Working
+	if w.requiresExactBaseVersion {
 		w.heartbeats.expedite() // the whole run waits until this client has its base
 	}
 	t := &roundJob[T]{
@@ -145,6 +148,9 @@ func (w *worker[T]) handleJobResult(t *roundJob[T]) error {
 		if w.retryRound(c, t) {
 			return w.advanceClient(c)
 		}
+		if w.timer.isOn {
+			c.round.separateIncidents(t)
+		}
 		w.emulator.countOverlap(c, t)
 		c.recordSpeed(t)
 		if t.masked.pending != nil {
@@ -189,17 +195,18 @@ func (w *worker[T]) requestEncoding(c *hostedClient[T], t *roundJob[T]) {
 	w.stateStore.savePeriodicStates(max(w.leader.newestKnownVersion.Version, t.base.Number))
 	c.isEncodingUpdate = true
 	r := c.round
+	r.encodingAt = time.Now()
 	report := protocol.Report{
-		Waited: int64(r.baseReadyAt.Sub(r.startedAt)), Computed: int64(t.trainingTime), Blocked: int64(c.blockedTime),
+		Waited: int64(w.timer.measureDownload(r.startedAt, r.baseReadyAt)), Computed: int64(t.trainingTime), Blocked: int64(c.blockedTime),
 		Downloaded: r.downloadedBytes, Returned: c.returnedUpdates, Overlapped: int64(t.overlappedTime),
 	}
 	if w.emulatesSpeed() { // an emulated machine has a core for each client
 		report.Computed = max(report.Computed, w.emulator.fleet.ComputeReportedSteps(c.id, t.seq, t.plan.Round.Steps, t.report.Samples))
 	}
 	if !w.Emulate {
-		report.Queued = int64(t.startedAt.Sub(r.baseReadyAt))
+		report.Queued = int64(t.startedAt.Sub(r.baseReadyAt) - r.retryTime)
 	} else if w.KeepsRealSpeed { // an emulated download may end after the training has begun
-		report.Queued = max(0, int64(t.startedAt.Sub(r.baseReadyAt)))
+		report.Queued = max(0, int64(t.startedAt.Sub(r.baseReadyAt)-r.retryTime))
 	}
 	c.Follow()
 	state := savedClient[T]{c.Client, w.leader.newestKnownVersion}
@@ -224,7 +231,8 @@ func (w *worker[T]) finishJob(t *roundJob[T]) error {
 	}
 	failure, isVoid := client.IsVoid(t.voidReason)
 	w.failures.Note(c.id, isVoid)
-	if c.lastFailure = failure; failure != nil {
+	c.lastFailure = failure
+	if failure != nil {
 		w.trainerLog.Warn(fmt.Sprintf("client %d failed in round %d", c.id, t.seq), zap.Error(failure))
 	}
 	if !isVoid && t.predict != nil {
@@ -239,6 +247,10 @@ func (w *worker[T]) finishJob(t *roundJob[T]) error {
 			w.heartbeats.expedite() // the run's clock may stand still
 		}
 		c.retrier.recordSuccess()
+		w.watch.findings.WithdrawPassing()
+	}
+	if w.findings.hasNews() {
+		w.heartbeats.expedite() // the run may be about to end
 	}
 	if t.report.IsLast {
 		w.markFinished(c)
@@ -248,6 +260,11 @@ func (w *worker[T]) finishJob(t *roundJob[T]) error {
 	if w.Emulate {
 		w.emulator.delayUpdate(c, r, t)
 	}
+	if w.emulatesSpeed() { // an emulated machine is still training meanwhile
+		r.encodingAt = laterTime(r.encodingAt, c.emulatedTrainingEnd)
+	}
+	r.timing.Encode = max(0, int64(time.Since(r.encodingAt)))
+	c.phases = roundPhases{seq: t.seq, timing: r.timing}
 	return nil
 }
 

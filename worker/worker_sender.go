@@ -30,6 +30,7 @@ type sender[T vec.Float] struct {
 	folder  *folderInfo
 	leader  *leaderView
 	wakeups *wakeupQueue[T]
+	timer   *phaseTimer
 
 	queue              []*hostedClient[T] // clients with a frame to publish, served in order
 	outgoing           chan outgoingFrame
@@ -125,6 +126,10 @@ func (s *sender[T]) scheduleSend(c *hostedClient[T]) {
 		return
 	}
 	if c.frames == nil {
+		if c.phases.seq != u.Seq { // an earlier process has made the update
+			c.phases = roundPhases{seq: u.Seq}
+		}
+		c.phases.readyAt = laterTime(now, c.emulatedTrainingEnd)
 		c.frames = u.Split()
 	}
 	if ready := time.Unix(0, u.Ready); now.Before(ready) {
@@ -141,7 +146,8 @@ func (s *sender[T]) scheduleSend(c *hostedClient[T]) {
 		} else {
 			c.sentFrames = c.ackedFrames
 			c.grant.revoke()
-			if c.resendCount++; c.resendCount%resendsBeforeFailover == 0 {
+			c.resendCount++
+			if c.resendCount%resendsBeforeFailover == 0 {
 				s.leaderConn().SwitchServer()
 			}
 		}
@@ -171,10 +177,12 @@ func (s *sender[T]) nextFrame() (outgoingFrame, chan<- outgoingFrame) {
 		if c := s.queue[0]; c.canPublish() {
 			f := protocol.Frame{Bytes: c.frames[c.sentFrames]}
 			u, limit := c.outgoingUpdate, s.leader.maxUngrantedBytes // known only now that this leader has answered
-			if c.grant.isRequired = limit > 0 && len(u.Frames) > limit; c.awaitsGrant() {
+			c.grant.isRequired = limit > 0 && len(u.Frames) > limit
+			if c.awaitsGrant() {
 				f = protocol.UploadRequest{Seq: u.Seq, Bytes: len(u.Frames), Acked: c.ackedFrames}.AsFrame()
 			} else if c.sentFrames == 0 {
-				if f.Report = &c.outgoingUpdate.Report; s.cfg.Run.Privacy.Enabled() {
+				f.Report = s.timer.stampReport(&u.Report, &c.phases)
+				if s.cfg.Run.Privacy.Enabled() {
 					f.Report = f.Report.Disclosed()
 				}
 			}
@@ -235,7 +243,8 @@ func (s *sender[T]) applyAck(c *hostedClient[T], n protocol.Note, requestedAt ti
 		s.recordAck(c, now)
 		c.grant.recordAnswer(0)
 		c.ackedFrames, c.ackedAt, c.resendAt = received, now, now.Add(s.resendTimeout(c))
-		if c.sentFrames = max(c.sentFrames, received); c.sentFrames > received {
+		c.sentFrames = max(c.sentFrames, received)
+		if c.sentFrames > received {
 			c.ackExpectedSince = now
 		}
 		if received == len(c.frames) {

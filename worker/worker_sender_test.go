@@ -30,7 +30,7 @@ func TestSenderResendsWhatIsNotAcknowledged(t *testing.T) {
 		s := &sender[float64]{
 			cfg: &Config{Run: run, shouldCrash: func(crashPoint, uint32) bool { return false }}, codec: codec,
 			folder: &folderInfo{Processes: []string{"p"}}, leader: &leaderView{heartbeat: protocol.Beat{Term: 1}},
-			wakeups: newTestWakeupQueue(), outgoing: make(chan outgoingFrame),
+			wakeups: newTestWakeupQueue(), outgoing: make(chan outgoingFrame), timer: new(phaseTimer),
 		}
 		c := &hostedClient[float64]{}
 		c.Learn(protocol.Note{Seq: 1, Awaited: true})

@@ -60,6 +60,9 @@ func (w *worker[T]) handleTaskResult(a taskResult[T]) error {
 	if a.err != nil {
 		return a.err
 	}
+	if w.takesTurns && !w.downloader.holdsVector() { // a round's download has waited for the task
+		w.timer.resumeTransfers()
+	}
 	w.tasks.releaseInitialModel()
 	w.startDownloadIfNeeded()
 	if err := w.resumeWaitingRound(); err != nil { // before the next task, so that tasks cannot starve the rounds

@@ -3,6 +3,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"weir/config"
 	"weir/coordinator/web"
 	"weir/internal/atomicfile"
+	"weir/internal/finding"
 	"weir/internal/json"
 	"weir/internal/supervise"
 	"weir/record"
@@ -45,6 +47,7 @@ type Cluster struct {
 // Observer receives what the user should see of a running cluster.
 type Observer struct {
 	Notice func(text string)                  // called for problems that the run survives
+	Shown  *finding.Shown                     // the findings that the user has seen; Notice gets only others
 	Status func(liveURL string, s web.Status) // called every statusPollInterval while a node answers
 }
 
@@ -82,7 +85,7 @@ func (c *Cluster) Run(ctx context.Context, o Observer) error {
 		return err
 	}
 	c.supervisor.Env = []string{trainer.OwnFoldersVariable + "=" + folders}
-	c.supervisor.OnEvent = (&notifier{runDir: c.Dir, notify: o.Notice}).handleEvent
+	c.supervisor.OnEvent = (&notifier{runDir: c.Dir, notify: o.Notice, shown: cmp.Or(o.Shown, new(finding.Shown))}).handleEvent
 	group, ctx := errgroup.WithContext(ctx)
 	workers, stopWorkers := context.WithCancel(ctx)
 	shared := []string{
@@ -95,7 +98,7 @@ func (c *Cluster) Run(ctx context.Context, o Observer) error {
 	nodes, stopNodes := context.WithCancel(ctx)
 	ended := make(chan nodeExit, len(c.Layout.Nodes))
 	for _, n := range c.Layout.Nodes {
-		args := append([]string{"coordinator", "--id", n.ID, "--dir", filepath.Join(c.Dir, "nodes", n.ID)}, shared...)
+		args := append([]string{"coordinator", "--id", n.ID, "--dir", filepath.Join(c.Dir, "nodes", n.ID), "--restarts-workers"}, shared...)
 		if c.Record {
 			args = append(args, "--record", "frames")
 		}

@@ -67,13 +67,14 @@ func (c *Cluster) moveResults() error {
 		}
 	}
 	for _, w := range c.Layout.Workers {
-		if err := record.MoveExport(filepath.Join(c.Dir, "workers", w.ID), c.Dir); err != nil {
+		dir := filepath.Join(c.Dir, "workers", w.ID)
+		if err := errors.Join(record.MoveExport(dir, c.Dir), record.GatherWorkerFindings(dir, c.Dir)); err != nil {
 			return err
 		}
 		if c.Config.Privacy.Enabled() { // the states are not protected, so they stay with their workers
 			continue
 		}
-		if err := record.MoveStates(filepath.Join(c.Dir, "workers", w.ID), c.Dir); err != nil {
+		if err := record.MoveStates(dir, c.Dir); err != nil {
 			return err
 		}
 	}

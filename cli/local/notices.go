@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"weir/internal/finding"
 	"weir/internal/supervise"
 )
 
@@ -26,6 +27,7 @@ var digitsPattern = regexp.MustCompile(`\d+`)
 type notifier struct {
 	runDir string
 	notify func(text string)
+	shown  *finding.Shown
 
 	mu                 sync.Mutex
 	lastDiskFullNotice time.Time
@@ -47,7 +49,11 @@ func (n *notifier) handleEvent(name string, e supervise.Event) {
 		n.notify(fmt.Sprintf("%s has crashed (%s): restarting it", name, e.Error))
 	case supervise.TrainerError:
 		n.showTrainerErrorLocked(name, e)
-	case supervise.Capacity, supervise.HarmfulSetting: // all nodes, and all workers, say about the same
+	case supervise.Found:
+		if e.Finding != nil && n.shown.Add(*e.Finding) {
+			n.notify(name + ": " + e.Message)
+		}
+	case supervise.Capacity: // all nodes, and all workers, say about the same
 		if key := digitsPattern.ReplaceAllString(e.Message, ""); !slices.Contains(n.shownMessages, key) {
 			n.shownMessages = append(n.shownMessages, key)
 			n.notify(e.Message)

@@ -1,10 +1,9 @@
 // Package alarms detects anomalies in a run: a client, link or disk that has slowed down, a round
 // that hangs, a client that is never selected, or an accuracy that drops. The node reports its
-// observations to a Board, which raises and clears alarms. Each alarm's text names its cause.
+// observations to a Board, which raises and clears alarms. Each alarm is a finding.
 package alarms
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,7 +15,10 @@ import (
 
 	"weir/config"
 	"weir/coordinator/web"
+	"weir/internal/diagnose"
+	"weir/internal/finding"
 	"weir/record"
+	"weir/report/chart"
 )
 
 // Board holds a node's alarms and the statistics behind them: about its own disk and certificate,
@@ -26,8 +28,8 @@ type Board struct {
 	cfg *config.Config
 	log *zap.Logger
 
-	mu                sync.Mutex          // guards the fields below
-	active            map[alarmKey]string // text of each active alarm
+	mu                sync.Mutex // guards the fields below
+	active            map[alarmKey]finding.Finding
 	pendingEvents     []record.Event
 	diskLatency       slowdownDetector
 	staleness         slowdownDetector
@@ -35,10 +37,10 @@ type Board struct {
 	assignmentCount   uint64 // total assignments to all clients
 	lastCheckedClient uint32 // the client most recently checked for starvation
 
-	longestRound      time.Duration     // longest round of any client
-	lastCommitTime    time.Duration     // lease-clock time of the newest commit
-	blockingClients   map[uint32]string // descriptions of the clients that the run is stalled on
-	lowAccuracyStreak int               // consecutive evaluations far below the best accuracy
+	longestRound    time.Duration     // longest round of any client
+	lastCommitTime  time.Duration     // lease-clock time of the newest commit
+	blockingClients map[uint32]string // descriptions of the clients that the run is stalled on
+	accuracy        diagnose.AccuracyWatch
 }
 
 // alarmKey identifies an alarm. The client is 0 for kinds that do not concern a client.
@@ -49,47 +51,65 @@ type alarmKey struct {
 
 // New returns a Board without alarms.
 func New(c *config.Config, log *zap.Logger) *Board {
-	return &Board{cfg: c, log: log, active: map[alarmKey]string{}, clients: map[uint32]*clientStats{}, blockingClients: map[uint32]string{}}
+	return &Board{
+		cfg: c, log: log, active: map[alarmKey]finding.Finding{}, clients: map[uint32]*clientStats{}, blockingClients: map[uint32]string{},
+	}
 }
 
 // ResetLeaderState clears the alarms and statistics that only a leader maintains.
 func (a *Board) ResetLeaderState() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	maps.DeleteFunc(a.active, func(s alarmKey, _ string) bool { return !slices.Contains(web.NodeAlarmKinds, s.kind) })
+	maps.DeleteFunc(a.active, func(s alarmKey, _ finding.Finding) bool { return !slices.Contains(web.NodeAlarmKinds, s.kind) })
 	a.clients, a.staleness, a.assignmentCount = map[uint32]*clientStats{}, slowdownDetector{}, 0
 	a.pendingEvents = nil
-	a.longestRound, a.lastCommitTime, a.blockingClients, a.lowAccuracyStreak = 0, 0, map[uint32]string{}, 0
+	a.longestRound, a.lastCommitTime, a.blockingClients, a.accuracy = 0, 0, map[uint32]string{}, diagnose.AccuracyWatch{}
 }
 
-// setAlarmLocked raises an alarm, or clears it if active is false.
-func (a *Board) setAlarmLocked(key alarmKey, active bool, format string, args ...any) {
-	text, known := a.active[key]
-	switch {
-	case active && !known:
-		text = normaliseSpaces(fmt.Sprintf(format, args...))
-		a.addEventLocked(record.AlarmRaised, key, text)
-		a.active[key] = text
-		a.log.Warn(a.active[key], zap.String("alarm", key.kind))
-	case !active && known:
+// findKey returns the key of an alarm's finding.
+func findKey(f finding.Finding) alarmKey {
+	return alarmKey{strings.ReplaceAll(string(f.Kind), "_", " "), append(slices.Clip(f.Subject.Clients), 0)[0]}
+}
+
+// setAlarmLocked raises an alarm unless it is active, or clears it if it does not hold.
+func (a *Board) setAlarmLocked(holds bool, f finding.Finding) {
+	key := findKey(f)
+	if _, isActive := a.active[key]; !holds {
+		a.clearAlarmLocked(key)
+	} else if !isActive {
+		a.addEventLocked(record.AlarmRaised, key, f)
+		a.active[key] = f
+		a.log.Warn(f.String(), zap.String("alarm", key.kind))
+	}
+}
+
+func (a *Board) clearAlarmLocked(key alarmKey) {
+	if f, isActive := a.active[key]; isActive {
 		delete(a.active, key)
-		a.addEventLocked(record.AlarmCleared, key, text)
-		a.log.Info("resolved: "+text, zap.String("alarm", key.kind))
+		a.addEventLocked(record.AlarmCleared, key, f)
+		a.log.Info("resolved: "+f.String(), zap.String("alarm", key.kind))
 	}
 }
 
 // normaliseSpaces replaces the non-breaking spaces between numbers and units with ordinary spaces.
 func normaliseSpaces(text string) string { return strings.ReplaceAll(text, "\u00a0", " ") }
 
+func formatSeconds(seconds float64) string { return normaliseSpaces(chart.Time(seconds)) }
+
+// ListFindings returns the alarms of List as findings. One stands for the clients of a worker.
+func (a *Board) ListFindings() []finding.Finding {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	_, findings := a.groupByWorkerLocked()
+	return findings[:min(len(findings), maxListedAlarms)]
+}
+
 // List returns the active alarms, sorted by kind and client, with one for the clients of a worker. A
 // long list is truncated.
 func (a *Board) List() []web.Alarm {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	all := slices.SortedFunc(maps.Keys(a.active), func(x, y alarmKey) int {
-		return cmp.Or(cmp.Compare(x.kind, y.kind), cmp.Compare(x.client, y.client))
-	})
-	shown := a.groupByWorkerLocked(all)
+	shown, _ := a.groupByWorkerLocked()
 	if more := len(shown) - maxListedAlarms; more > 0 {
 		shown = append(shown[:maxListedAlarms],
 			web.Alarm{Kind: web.MoreAlarms, Text: fmt.Sprintf("%d more alarms are in the leader's log", more)})

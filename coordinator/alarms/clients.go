@@ -1,15 +1,14 @@
 package alarms
 
 import (
-	"fmt"
 	"time"
 
 	"weir/client"
 	"weir/config/advice"
 	"weir/coordinator/web"
+	"weir/internal/finding"
 	"weir/ledger"
 	"weir/protocol"
-	"weir/report/chart"
 )
 
 const (
@@ -37,12 +36,13 @@ func (a *Board) clientStatsLocked(id uint32) *clientStats {
 	return w
 }
 
-// describeSlowdown describes a slowdown for an alarm text. The detector's values are multiplied by
-// unit for display.
-func describeSlowdown(p *slowdownDetector, unit float64) string {
+// newSlowdown returns the finding of a client's detector, whose values are multiplied by unit for display.
+func newSlowdown(kind finding.Kind, client uint32, worker string, p *slowdownDetector, unit float64) finding.Finding {
 	now, before := float64(p.slowSampleMean), p.baselineMedian()
-	return fmt.Sprintf("%.1fx longer since round %d (%s, was %s)",
-		now/before, p.slowSinceRound, chart.Time(now*unit), chart.Time(before*unit))
+	return finding.New(kind, finding.Evidence{
+		"worker": worker, "ratio": now / before, "since": p.slowSinceRound,
+		"now": formatSeconds(now * unit), "before": formatSeconds(before * unit),
+	}).Of(client)
 }
 
 // RecordRoundTimes records the compute and transfer times of a finished round, and raises or clears the
@@ -54,12 +54,11 @@ func (a *Board) RecordRoundTimes(client uint32, worker string, seq uint64, r *pr
 	w.worker = worker
 	work := max(time.Duration(min(r.Computed, r.Queued+r.Computed-r.ProcessWait-r.EvaluationWait)), minMeasuredDuration).Seconds() / steps
 	if w.computeTime.addSample(seq, work) {
-		a.setAlarmLocked(alarmKey{web.SlowClient, client}, w.computeTime.isSlow, "client %d takes %s: %s", client,
-			describeSlowdown(&w.computeTime, steps), a.locateSlowdownLocked(worker))
+		f := newSlowdown(finding.SlowClient, client, worker, &w.computeTime, steps)
+		a.setAlarmLocked(w.computeTime.isSlow, f.With(finding.Evidence{"scope": a.locateSlowdownLocked(worker)}))
 	}
 	if w.transferTime.addSample(seq, max(transfers, minMeasuredDuration).Seconds()) {
-		a.setAlarmLocked(alarmKey{web.SlowLink, client}, w.transferTime.isSlow, "client %d's transfers take %s: check the network link and the machine of %s",
-			client, describeSlowdown(&w.transferTime, 1), worker)
+		a.setAlarmLocked(w.transferTime.isSlow, newSlowdown(finding.SlowLink, client, worker, &w.transferTime, 1))
 	}
 }
 
@@ -72,15 +71,16 @@ func (a *Board) locateSlowdownLocked(worker string) string {
 	slowed, others := 0, 0
 	for id := range uint32(maxComparedClients) {
 		if c := a.clients[id]; c != nil && c.worker != worker && c.computeTime.baselineCount >= baselineSamples {
-			if others++; c.computeTime.slowSampleScore > 1 {
+			others++
+			if c.computeTime.slowSampleScore > 1 {
 				slowed++
 			}
 		}
 	}
 	if 2*slowed > others {
-		return "most clients of the other workers have slowed down too"
+		return "all"
 	}
-	return "check the machine of " + worker
+	return "worker"
 }
 
 // RecordVerdict records whether a client's update arrived too late to count, and raises or clears the
@@ -98,8 +98,8 @@ func (a *Board) RecordVerdict(client uint32, seq uint64, why ledger.Reason) {
 	if w.lateUpdateScore == was || w.lateUpdateScore > 0 && w.lateUpdateScore < slowdownAlarmThreshold {
 		return
 	}
-	a.setAlarmLocked(alarmKey{web.LateClient, client}, w.lateUpdateScore > 0, "client %d's updates have arrived too late to count since round %d: %s",
-		client, seq-slowdownAlarmThreshold+1, advice.NameLateLimit(*a.cfg))
+	evidence := finding.Evidence{"since": seq - slowdownAlarmThreshold + 1, "advice": advice.NameLateLimit(*a.cfg)}
+	a.setAlarmLocked(w.lateUpdateScore > 0, finding.New(finding.LateClient, evidence).Of(client))
 }
 
 // RecordRoundResult raises the failing-client alarm if why, the reason for a failed round, is not empty. The
@@ -107,9 +107,10 @@ func (a *Board) RecordVerdict(client uint32, seq uint64, why ledger.Reason) {
 func (a *Board) RecordRoundResult(id uint32, seq uint64, why string, succeeded bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if why != "" || succeeded {
-		a.setAlarmLocked(alarmKey{web.FailingClient, id}, why != "",
-			"client %d failed in round %d: %s; %d consecutive failures would exclude it from the run", id, seq, why, client.MostFailed)
+	if why != "" {
+		a.setAlarmLocked(true, finding.New(finding.FailingClient, finding.Evidence{"round": seq, "limit": client.MostFailed}).Of(id).Quoting(why))
+	} else if succeeded {
+		a.clearAlarmLocked(alarmKey{web.FailingClient, id})
 	}
 }
 
@@ -120,16 +121,14 @@ func (a *Board) RecordSelection(client uint32, l *ledger.Ledger) {
 	defer a.mu.Unlock()
 	a.assignmentCount++
 	a.clientStatsLocked(client).assignmentCountWhenSelected = a.assignmentCount
-	a.setAlarmLocked(alarmKey{web.IdleClient, client}, false, "")
+	a.clearAlarmLocked(alarmKey{web.IdleClient, client})
 	a.lastCheckedClient = (a.lastCheckedClient + 1) % uint32(l.Clients())
 	state, w := l.Standing(a.lastCheckedClient), a.clientStatsLocked(a.lastCheckedClient)
 	if !state.Present || state.Awaited || state.Waiting {
 		w.assignmentCountWhenSelected = a.assignmentCount
 	}
 	if missed := (a.assignmentCount - w.assignmentCountWhenSelected) / uint64(l.Clients()); missed >= maxMissedSelections {
-		a.setAlarmLocked(alarmKey{web.IdleClient, a.lastCheckedClient}, true,
-			"client %d is available but was not selected while the others were selected %d times each",
-			a.lastCheckedClient, missed)
+		a.setAlarmLocked(true, finding.New(finding.IdleClient, finding.Evidence{"count": missed}).Of(a.lastCheckedClient))
 	}
 }
 
@@ -140,14 +139,14 @@ func (a *Board) SetOversizedAlarm(client uint32, worker string, count int, exclu
 	defer a.mu.Unlock()
 	key := alarmKey{web.LargeUpdates, client}
 	if worker == "" || excluded {
-		a.setAlarmLocked(key, false, "")
+		a.clearAlarmLocked(key)
 	}
 	if worker == "" {
 		return
 	}
-	what := "check its data and its trainer"
+	evidence := finding.Evidence{"worker": worker, "count": count, "next": "check"}
 	if excluded {
-		what = "the client is excluded until " + worker + " is restarted"
+		evidence["next"] = "restart"
 	}
-	a.setAlarmLocked(key, true, "client %d on %s: %d updates were refused as too large (aggregate.max_norm): %s", client, worker, count, what)
+	a.setAlarmLocked(true, finding.New(finding.LargeUpdates, evidence).Of(client))
 }

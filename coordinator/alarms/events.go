@@ -1,9 +1,13 @@
 package alarms
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 
 	"weir/coordinator/web"
+	"weir/internal/finding"
 	"weir/record"
 )
 
@@ -23,7 +27,7 @@ func (a *Board) workerOfLocked(key alarmKey) string {
 
 // addEventLocked queues the event of an alarm that is not in a.active. The clients of one worker
 // share an event, because they share the cause.
-func (a *Board) addEventLocked(kind string, key alarmKey, text string) {
+func (a *Board) addEventLocked(kind string, key alarmKey, f finding.Finding) {
 	if len(a.pendingEvents) == maxPendingEvents {
 		return
 	}
@@ -35,7 +39,7 @@ func (a *Board) addEventLocked(kind string, key alarmKey, text string) {
 			}
 		}
 	}
-	a.pendingEvents = append(a.pendingEvents, record.Event{Kind: kind, Machine: worker, Text: fmt.Sprintf("%.400s", text)})
+	a.pendingEvents = append(a.pendingEvents, record.Event{Kind: kind, Machine: worker, Text: fmt.Sprintf("%.400s", f.String()), Alarm: f.Kind})
 }
 
 // DrainEvents returns the alarms raised and cleared since the last call, without their times.
@@ -47,14 +51,18 @@ func (a *Board) DrainEvents() []record.Event {
 	return events
 }
 
-// groupByWorkerLocked returns one alarm for all of the keys that have the same kind and worker.
-func (a *Board) groupByWorkerLocked(keys []alarmKey) (all []web.Alarm) {
+// groupByWorkerLocked returns one alarm, and its finding, for all that have the same kind and worker.
+func (a *Board) groupByWorkerLocked() (all []web.Alarm, findings []finding.Finding) {
+	keys := slices.SortedFunc(maps.Keys(a.active), func(x, y alarmKey) int {
+		return cmp.Or(cmp.Compare(x.kind, y.kind), cmp.Compare(x.client, y.client))
+	})
 	counts := map[web.Alarm]int{}
 	for _, key := range keys {
 		group := web.Alarm{Kind: key.kind, Worker: a.workerOfLocked(key)}
-		if counts[group]++; counts[group] == 1 || group.Worker == "" {
-			group.Text = a.active[key]
-			all = append(all, group)
+		counts[group]++
+		if counts[group] == 1 || group.Worker == "" {
+			group.Text = a.active[key].String()
+			all, findings = append(all, group), append(findings, a.active[key])
 		}
 	}
 	for i, alarm := range all {
@@ -62,5 +70,5 @@ func (a *Board) groupByWorkerLocked(keys []alarmKey) (all []web.Alarm) {
 			all[i].Text = fmt.Sprintf("%d clients of %s are affected; %s", n, alarm.Worker, alarm.Text)
 		}
 	}
-	return all
+	return all, findings
 }

@@ -1,7 +1,7 @@
 package alarms
 
 import (
-	"weir/coordinator/web"
+	"weir/internal/finding"
 	"weir/report"
 )
 
@@ -9,8 +9,6 @@ import (
 func (a *Board) SetLeaderLink(node string, bitsPerSecond float64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.setAlarmLocked(alarmKey{kind: web.LeaderLink}, bitsPerSecond > 0,
-		"commits wait for the network, over which the leader %s sends only %s: "+
-			"if another node has a faster link, move the leadership with weir nodes lead NODE, or weir launch lead",
-		node, report.FormatRate(bitsPerSecond))
+	evidence := finding.Evidence{"rate": normaliseSpaces(report.FormatRate(bitsPerSecond))}
+	a.setAlarmLocked(bitsPerSecond > 0, finding.New(finding.LeaderLink, evidence).On(node))
 }

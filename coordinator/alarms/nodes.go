@@ -3,7 +3,7 @@ package alarms
 import (
 	"time"
 
-	"weir/coordinator/web"
+	"weir/internal/finding"
 	"weir/report/chart"
 )
 
@@ -15,10 +15,10 @@ func (a *Board) RecordSyncLatency(node string, version uint64, took time.Duratio
 	if !a.diskLatency.addSample(version, max(took, minMeasuredDuration).Seconds()) {
 		return
 	}
-	a.setAlarmLocked(alarmKey{kind: web.SlowDisk}, a.diskLatency.isSlow,
-		"the disk of %s syncs %.0fx slower since version %d (%s, was %s): check what else is writing to it",
-		node, float64(a.diskLatency.slowSampleMean)/a.diskLatency.baselineMedian(), a.diskLatency.slowSinceRound,
-		chart.Time(float64(a.diskLatency.slowSampleMean)), chart.Time(a.diskLatency.baselineMedian()))
+	now, before := float64(a.diskLatency.slowSampleMean), a.diskLatency.baselineMedian()
+	a.setAlarmLocked(a.diskLatency.isSlow, finding.New(finding.SlowDisk, finding.Evidence{
+		"ratio": now / before, "since": a.diskLatency.slowSinceRound, "now": formatSeconds(now), "before": formatSeconds(before),
+	}).On(node))
 }
 
 // CheckCertificateExpiry raises an alarm if the node's certificate expires soon. A running node never reloads its
@@ -26,17 +26,16 @@ func (a *Board) RecordSyncLatency(node string, version uint64, took time.Duratio
 func (a *Board) CheckCertificateExpiry(node string, left time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.setAlarmLocked(alarmKey{kind: web.ExpiringKeys}, left < certificateExpiryWarning,
-		"the certificate of %s expires in %d days: renew it with weir keys add CLUSTER --renew %s, copy every listed file (also to the other nodes), and restart this node",
-		node, max(0, int(left/(24*time.Hour))), node)
+	evidence := finding.Evidence{"days": max(0, int(left/(24*time.Hour)))}
+	a.setAlarmLocked(left < certificateExpiryWarning, finding.New(finding.ExpiringKeys, evidence).On(node))
 }
 
 // SetClusterTroubles raises the alarms about repeated elections and lagging nodes. An empty text clears its alarm.
 func (a *Board) SetClusterTroubles(elections, lag string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.setAlarmLocked(alarmKey{kind: web.RepeatedElections}, elections != "", "%s", elections)
-	a.setAlarmLocked(alarmKey{kind: web.LaggingNode}, lag != "", "%s", lag)
+	a.setAlarmLocked(elections != "", finding.New(finding.RepeatedElections, finding.Evidence{"trouble": elections}))
+	a.setAlarmLocked(lag != "", finding.New(finding.LaggingNode, finding.Evidence{"trouble": lag}))
 }
 
 // minFreeDiskBytes is the free disk space below which the full-disk alarm is raised.
@@ -46,6 +45,6 @@ const minFreeDiskBytes = 1 << 30
 func (a *Board) CheckFreeSpace(node string, free uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.setAlarmLocked(alarmKey{kind: web.FullDisk}, free > 0 && free < minFreeDiskBytes,
-		"the disk of %s has %s left: free some space; a node stalls while its disk is full", node, chart.Size(float64(free)))
+	evidence := finding.Evidence{"free": normaliseSpaces(chart.Size(float64(free)))}
+	a.setAlarmLocked(free > 0 && free < minFreeDiskBytes, finding.New(finding.FullDisk, evidence).On(node))
 }

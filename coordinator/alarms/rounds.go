@@ -8,9 +8,9 @@ import (
 
 	"weir/config"
 	"weir/coordinator/web"
+	"weir/internal/finding"
 	"weir/problem/program"
 	"weir/protocol"
-	"weir/report/chart"
 )
 
 // A hung client sends nothing, so no message reveals the problem. The leader therefore polls the
@@ -50,7 +50,8 @@ func (r *roundStats) endRound(duration time.Duration) (usual time.Duration, coun
 		r.overdueStreak = 0
 		return duration, true
 	}
-	if r.wasOverdue = false; r.overdueStreak == 0 || duration < r.shortestOverdue {
+	r.wasOverdue = false
+	if r.overdueStreak == 0 || duration < r.shortestOverdue {
 		r.shortestOverdue = duration
 	}
 	r.overdueStreak = (r.overdueStreak + 1) % overdueRoundsForNewSpeed
@@ -59,7 +60,8 @@ func (r *roundStats) endRound(duration time.Duration) (usual time.Duration, coun
 
 func (r *roundStats) recordRound(duration time.Duration) {
 	took := float32(duration.Seconds())
-	if r.completedRounds++; r.completedRounds == 1 {
+	r.completedRounds++
+	if r.completedRounds == 1 {
 		r.meanRoundSeconds = took
 	}
 	r.meanRoundSeconds += (took - r.meanRoundSeconds) / 8
@@ -152,29 +154,28 @@ type OpenRound struct {
 	Delays    *protocol.Delays // nil for a worker of a release that reports none
 }
 
-// describeDelay says what an overdue round is doing, and what to do about it. The round's time may have
-// passed in an outage, so a cause needs the worker's own measurement of at least half of it.
-func (o *OpenRound) describeDelay(elapsed time.Duration, cfg *config.Config) (text, next string) {
+// explainDelay returns the evidence doing and next of an overdue round. The round's time may have passed in an
+// outage, so a cause needs the worker's own measurement of at least half of it.
+func (o *OpenRound) explainDelay(elapsed time.Duration, cfg *config.Config) (doing, next string) {
 	training, download := elapsed, elapsed
 	if d := o.Delays; d != nil {
 		training, download = time.Duration(d.TrainingSeconds)*time.Second, time.Duration(d.DownloadSeconds)*time.Second
 	}
 	trainer, hasTrainer := cfg.Problem.Config.(program.Config)
-	duration := elapsed.Round(time.Second).String()
+	isTraining := o.Works && training >= elapsed/2
 	switch {
 	case !o.Works && download >= elapsed/2:
-		return "has been waiting for the model for " + duration, "check the network link of " + o.Worker
-	case o.Works && training >= elapsed/2 && trainer.Timeout > 0:
-		return "has been training for " + duration, "that includes any restarts after problem.timeout; see its trainer's log"
-	case o.Works && training >= elapsed/2 && hasTrainer:
-		return "has been training for " + duration,
-			"if its trainer hangs, kill that process to restart the round; problem.timeout does this automatically"
-	case o.Works && training >= elapsed/2:
-		return "has been training for " + duration, "check the machine of " + o.Worker
+		return "download", "link"
+	case isTraining && trainer.Timeout > 0:
+		return "training", "timeout"
+	case isTraining && hasTrainer:
+		return "training", "trainer"
+	case isTraining:
+		return "training", "machine"
 	case o.isRetried():
-		return "has been retrying after errors for " + duration, "see the log of " + o.Worker
+		return "retrying", "log"
 	}
-	return "has not delivered its round for " + duration, "check the machine and the network link of " + o.Worker
+	return "unknown", "both"
 }
 
 func (o *OpenRound) isRetried() bool { return o.Delays != nil && o.Delays.IsRetrying }
@@ -183,8 +184,8 @@ func (o *OpenRound) isRetried() bool { return o.Delays != nil && o.Delays.IsRetr
 func (a *Board) ClearHungAlarm(id uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.setAlarmLocked(alarmKey{web.HungClient, id}, false, "")
-	a.setAlarmLocked(alarmKey{web.WorkerDisk, id}, false, "")
+	a.clearAlarmLocked(alarmKey{web.HungClient, id})
+	a.clearAlarmLocked(alarmKey{web.WorkerDisk, id})
 	delete(a.blockingClients, id)
 }
 
@@ -196,35 +197,37 @@ func (a *Board) CheckOpenRound(o OpenRound, now time.Duration) {
 	r, key := &a.clientStatsLocked(o.Client).roundStats, alarmKey{web.HungClient, o.Client}
 	a.clients[o.Client].worker = o.Worker
 	limit, elapsed := r.overdueThreshold(o.Last, a.longestRound), now-r.assignedAt
-	a.setAlarmLocked(alarmKey{web.WorkerDisk, o.Client}, o.DiskError != "",
-		"%s cannot write to its disk (%s), so its updates wait: make room in its folder, or repair the disk", o.Worker, o.DiskError)
+	if o.DiskError == "" {
+		a.clearAlarmLocked(alarmKey{web.WorkerDisk, o.Client})
+	} else {
+		a.setAlarmLocked(true, finding.New(finding.WorkerDisk, finding.Evidence{"worker": o.Worker}).Of(o.Client).Quoting(o.DiskError))
+	}
+	delete(a.blockingClients, o.Client)
 	if limit == 0 || elapsed < limit {
-		a.setAlarmLocked(key, false, "")
-		delete(a.blockingClients, o.Client)
+		a.clearAlarmLocked(key)
 		return
 	}
 	r.wasOverdue = true
-	who := fmt.Sprintf("client %d on %s", o.Client, o.Worker)
-	text, next := o.describeDelay(elapsed, a.cfg)
-	text = who + " " + text
+	evidence := finding.Evidence{"worker": o.Worker, "duration": elapsed.Round(time.Second)}
+	evidence["doing"], evidence["next"] = o.explainDelay(elapsed, a.cfg)
 	switch {
 	case r.completedRounds > 0:
-		text += ", usually " + chart.Time(float64(r.meanRoundSeconds))
+		evidence["baseline"], evidence["usual"] = "mean", formatSeconds(float64(r.meanRoundSeconds))
 	case o.Last > 0:
-		text += ", its last round took " + chart.Time(o.Last.Seconds())
+		evidence["baseline"], evidence["usual"] = "last", formatSeconds(o.Last.Seconds())
 	default:
-		text += " in its first round, and the others' rounds take up to " + chart.Time(a.longestRound.Seconds())
+		evidence["baseline"], evidence["usual"] = "others", formatSeconds(a.longestRound.Seconds())
 	}
-	delete(a.blockingClients, o.Client)
 	if o.Waiting > 0 && now-a.lastCommitTime >= limit && !o.isRetried() { // the run is stalled; retries end by themselves
+		evidence["waiting"], evidence["others"] = "several", o.Waiting
 		if o.Waiting == 1 {
-			text += "; 1 other client is waiting for it"
-		} else {
-			text += fmt.Sprintf("; %d other clients are waiting for it", o.Waiting)
+			evidence["waiting"] = "one"
 		}
-		a.blockingClients[o.Client] = who
+		a.blockingClients[o.Client] = fmt.Sprintf("client %d on %s", o.Client, o.Worker)
 	}
-	if a.setAlarmLocked(key, o.DiskError == "", "%s: %s", text, next); o.DiskError == "" {
-		a.active[key] = normaliseSpaces(text + ": " + next)
+	f, isHung := finding.New(finding.HungClient, evidence).Of(o.Client), o.DiskError == ""
+	a.setAlarmLocked(isHung, f)
+	if isHung {
+		a.active[key] = f
 	}
 }

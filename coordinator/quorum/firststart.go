@@ -56,10 +56,18 @@ func (m *membership) confirmFounding(founders map[string]string, answers map[str
 	return true, true
 }
 
+func (s *Server) canHaveObsoleteLog() bool {
+	isOnDiskAndNetwork := s.cfg.Dir != "" && s.cfg.Network != nil
+	return s.cfg.IsObsolete != nil && isOnDiskAndNetwork && s.membership.hasLog
+}
+
 // hasObsoleteLog reports whether Config.IsObsolete holds for the whole log.
 func (s *Server) hasObsoleteLog() bool {
+	if !s.canHaveObsoleteLog() {
+		return false
+	}
 	snapshots, err := s.storage.snapshots.List()
-	if s.cfg.IsObsolete == nil || s.cfg.Dir == "" || s.cfg.Network == nil || !s.membership.hasLog || err != nil || len(snapshots) > 0 {
+	if err != nil || len(snapshots) > 0 {
 		return false
 	}
 	last, err := s.storage.log.LastIndex()

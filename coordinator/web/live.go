@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/internal/finding"
 	"weir/record"
 	"weir/report"
 	"weir/report/chart"
@@ -23,6 +24,11 @@ func buildLivePage(n Node, r *http.Request) report.LivePage {
 		Machines: []report.Table{workerTable(&s), nodeTable(&s)},
 		Tables:   []report.Table{clientTable(&s, parseClientQuery(r.URL.Query()))},
 		Source:   "reported by " + s.Node + ", refreshed every second", Over: s.Stopped != "",
+	}
+	for _, f := range s.Findings {
+		if !f.IsPassing() || f.Kind == finding.Standstill {
+			page.Alarms = append(page.Alarms, report.Alert{Title: "Warning:", Text: f.String() + "."})
+		}
 	}
 	for _, text := range s.SlowWorkers {
 		if !s.IsEmulated { // the config has asked for these speeds

@@ -1,6 +1,9 @@
 package web
 
 import (
+	"strings"
+
+	"weir/internal/finding"
 	"weir/internal/json"
 	"weir/kind"
 	"weir/problem"
@@ -35,6 +38,13 @@ type Status struct {
 	// EvaluatedVersion is the version of Metrics; nil if there are none.
 	EvaluatedVersion *uint64 `json:"evaluated_version,omitempty"`
 
+	// MainMetrics names those of Metrics that a trainer's user watches.
+	MainMetrics []string `json:"main_metrics,omitempty"`
+	// RoundSteps is how far the long rounds in progress have come; from the leader.
+	RoundSteps problem.RoundSteps `json:"round_steps,omitzero"`
+	// Findings has all that holds now: the warnings so far, Alarms, Wait, SlowWorkers, and a standstill.
+	Findings []finding.Finding `json:"findings,omitempty"`
+
 	Updates     record.UpdateCounts `json:"updates"`
 	Steps       uint64              `json:"steps,omitzero"` // the spent part of stop.steps
 	BytesUp     uint64              `json:"bytes_up"`
@@ -58,6 +68,14 @@ func (s *Status) NameSlowWorkers() {
 		totals = append(totals, w.Totals)
 	}
 	s.SlowWorkers = report.DescribeSlowWorkers(totals)
+	s.AddFindings(report.ListSlowWorkers(totals)...)
+}
+
+// AddFindings adds findings, with their sentences.
+func (s *Status) AddFindings(all ...finding.Finding) {
+	for _, f := range all {
+		s.Findings = append(s.Findings, f.WithText())
+	}
 }
 
 // withholdsUploads reports whether BytesUp is 0 because of client-level privacy. Otherwise every
@@ -93,6 +111,9 @@ type Alarm struct {
 	Text   string `json:"text"`
 	Worker string `json:"worker,omitempty"` // set if the alarm stands for all of one worker's clients that have it
 }
+
+// FindingKind returns the kind of the alarm's finding.
+func (a Alarm) FindingKind() finding.Kind { return finding.Kind(strings.ReplaceAll(a.Kind, " ", "_")) }
 
 // The kinds of alarms, documented in docs/cluster.md#alarms.
 const (
@@ -181,6 +202,9 @@ type Report struct {
 	Wait    *replica.Wait  `json:"wait,omitempty"`
 	Workers []WorkerStatus `json:"workers,omitempty"`
 	Alarms  []Alarm        `json:"alarms,omitempty"`
+
+	Findings   []finding.Finding  `json:"findings,omitempty"` // the passing ones of this node
+	RoundSteps problem.RoundSteps `json:"round_steps,omitzero"`
 }
 
 // MergeLeaderReport merges the leader's report into s, including the run's progress if this node lags behind.
@@ -188,7 +212,7 @@ func (s *Status) MergeLeaderReport(r *Report) {
 	if r.Node.Version > s.Version {
 		s.Version, s.Time, s.Done = r.Node.Version, max(s.Time, r.Time), max(s.Done, r.Done)
 	}
-	s.Waiting, s.Awaits, s.Workers = r.Waiting, r.Awaits, r.Workers
+	s.Waiting, s.Awaits, s.Workers, s.RoundSteps = r.Waiting, r.Awaits, r.Workers, r.RoundSteps
 	s.SetWait(r.Wait)
 	for _, w := range r.Workers {
 		for _, client := range w.Clients {
@@ -201,7 +225,8 @@ func (s *Status) MergeLeaderReport(r *Report) {
 
 // SetWait records why the run stands still. A client whose round is kept open without a worker shows as absent.
 func (s *Status) SetWait(w *replica.Wait) {
-	if s.Wait = w; w == nil || w.Code == replica.WaitForStart || w.Code == replica.WaitForRound {
+	s.Wait = w
+	if w == nil || w.Code == replica.WaitForStart || w.Code == replica.WaitForRound {
 		return
 	}
 	s.Stall = w.String()

@@ -4,4 +4,8 @@ package logline
 const (
 	WorkerStarts  = "worker starts"
 	DrainTimedOut = "drain timed out before all rounds were finished"
+	RunHasStopped = "the run has stopped"
 )
+
+// FindingField is the field in which a log line has the kind of its finding.
+const FindingField = "finding"

@@ -216,4 +216,6 @@ const (
 	SharedTestSets Behaviour = Release080
 	// BudgetChangesAtTheEnd applies a simulation's new stop.steps only to the versions after its earlier end.
 	BudgetChangesAtTheEnd Behaviour = Release080
+	// MeasuredPhases logs each round's measured upload, and the time that absence, start-up and failures took.
+	MeasuredPhases Behaviour = Release080
 )

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"weir/internal/finding"
 	"weir/internal/json"
 )
 
@@ -40,8 +41,8 @@ const (
 	TrainerError EventKind = "trainer_error"
 	// Capacity says how much memory and disk space a large run needs, or that the machine may lack them.
 	Capacity EventKind = "capacity"
-	// HarmfulSetting says that a setting is harming the run, which its user may want to stop.
-	HarmfulSetting EventKind = "harmful_setting"
+	// Found passes on the finding of a user's program, with its quoted text, and before any leader has it.
+	Found EventKind = "finding"
 	// Crashed comes from the supervisor itself. It is about to restart a process that a signal or a panic has ended.
 	Crashed EventKind = "crashed"
 
@@ -56,6 +57,8 @@ type Event struct {
 	Kind    EventKind `json:"kind"`
 	Message string    `json:"message,omitempty"` // what happened, for the user
 	Error   string    `json:"error,omitempty"`   // the cause, which may include a traceback
+
+	Finding *finding.Finding `json:"finding,omitempty"` // with Found
 }
 
 // Monitor receives the events of one child process, and describes its exit.

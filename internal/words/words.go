@@ -3,7 +3,6 @@ package words
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -15,11 +14,11 @@ func Count(n int, noun string) string {
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// ShortList lists the first three names, and summarises the rest as "N more".
+// ShortList lists the first three names, and summarises the rest as "and N more".
 func ShortList(names []string) string {
 	const shown = 3
 	if more := len(names) - shown; more > 0 {
-		names = append(slices.Clone(names[:shown]), fmt.Sprintf("%d more", more))
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), more)
 	}
 	return strings.Join(names, ", ")
 }

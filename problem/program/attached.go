@@ -24,7 +24,7 @@ func openAttachedFunctions[T vec.Float](ctx context.Context, r *problem.Run, p D
 	run := buildTrainerRunInfo(r)
 	run.OnlySelects, run.Model = !f.Combines, trainer.ModelOf[T](p.Describe())
 	attached := &trainer.AttachedProgram{Socket: uintptr(f.Socket), Memory: uintptr(f.Memory)}
-	pool, err := trainer.Open[T](ctx, trainer.Config{Attached: attached, Warn: r.Warn}, run)
+	pool, err := trainer.Open[T](ctx, trainer.Config{Attached: attached, Warn: r.Warn, ShowSteps: r.ShowSteps}, run)
 	if err != nil {
 		return nil, err
 	}

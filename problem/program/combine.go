@@ -2,12 +2,12 @@ package program
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"time"
 
 	"weir/aggregate"
+	"weir/internal/finding"
 	"weir/internal/json"
 	"weir/internal/semantics"
 	"weir/kind"
@@ -72,7 +72,7 @@ func openRuleProgram[T vec.Float](ctx context.Context, c ruleProgram, r *problem
 	}
 	for _, warning := range pool.Warnings {
 		if r.Warn != nil {
-			r.Warn(errors.New(warning))
+			r.Warn(finding.NewNote(warning))
 		}
 	}
 	return pool, nil

@@ -28,10 +28,21 @@ const (
 	Process    // of Compute: the client's core or trainer process runs another round
 	Evaluation // of Compute: that process evaluates
 	Function   // of Queue and Log: the user's aggregation or selection function runs
+
+	// These are taken out of Download and Upload, which are then what was measured.
+
+	Absent      // the client's worker is away
+	Startup     // the worker or its trainer is starting
+	Failed      // attempts at the round fail
+	Encode      // the worker encodes and saves the update
+	Unexplained // no measurement covers the time
 	numPhases
 )
 
-var phaseNames = [numPhases]string{"queue", "log", "download", "compute", "upload", "window", "leader", "process", "evaluation", "function"}
+var phaseNames = [numPhases]string{
+	"queue", "log", "download", "compute", "upload", "window", "leader", "process", "evaluation", "function",
+	"absent", "startup", "failed", "encode", "unexplained",
+}
 
 func (p Phase) String() string { return phaseNames[p] }
 
@@ -61,7 +72,8 @@ func (t *PhaseTimes) Sum() (sum float64) {
 
 // ClientTime returns the time spent waiting for a client. The other phases are the coordinator's.
 func (t *PhaseTimes) ClientTime() float64 {
-	return t[Download] + t[Compute] + t[Upload] + t[Process] + t[Evaluation]
+	return t[Download] + t[Compute] + t[Upload] + t[Process] + t[Evaluation] +
+		t[Absent] + t[Startup] + t[Failed] + t[Encode] + t[Unexplained]
 }
 
 // MarshalJSON writes an object with a field for each phase.
@@ -142,14 +154,21 @@ func (r *Analysis) phaseDurations(u *record.UpdateRow) (t PhaseTimes) {
 	if u.LogSeconds > 0 { // earlier builds did not record LogSeconds
 		logged += u.LogSeconds
 	}
-	ends := [Leader]float64{u.Assigned, logged, u.Started, u.Finished, u.Arrived, end}
-	for p, at := range ends {
-		if r.pipelined && Phase(p) < Compute { // the client was still on its previous round, or already had the base
+	for _, step := range [...]struct {
+		phase Phase
+		end   float64
+	}{
+		{Queue, u.Assigned}, {Log, logged}, {Absent, logged + u.AbsentSeconds}, {Startup, logged + u.AbsentSeconds + u.StartupSeconds},
+		{Failed, logged + u.IncidentSeconds()}, {Download, u.Started}, {Compute, u.Finished}, {Encode, u.Finished + u.EncodeSeconds},
+		{Unexplained, u.UploadStart()}, {Upload, u.Arrived}, {Window, end},
+	} {
+		p, at := step.phase, max(now, min(step.end, end))
+		precedesTraining := p < Compute || p >= Absent && p <= Failed
+		if r.pipelined && precedesTraining { // the client was still on its previous round, or already had the base
 			continue
 		}
-		at = max(now, min(at, end))
 		lost := 0.0
-		if Phase(p) != Compute { // clients keep computing without a leader
+		if p != Compute { // clients keep computing without a leader
 			lost = r.leaderlessSeconds(now, at)
 		}
 		t[p], now = at-now-lost, at

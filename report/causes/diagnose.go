@@ -153,7 +153,9 @@ func FindSlowWorkersSoFar(totals []record.Worker) (all []Finding) {
 		return nil
 	}
 	compute := func(w record.Worker) float64 { return (w.ComputeSeconds - w.WaitSeconds) / float64(w.Rounds) }
-	transfer := func(w record.Worker) float64 { return w.TransferSeconds / float64(w.Rounds) }
+	transfer := func(w record.Worker) float64 {
+		return cmp.Or(w.RecentTransferSeconds, w.TransferSeconds/float64(w.Rounds))
+	}
 	perSample := func(w record.Worker) float64 {
 		return (w.ComputeSeconds - w.WaitSeconds) / float64(max(w.Rounds, w.Samples))
 	}
@@ -178,7 +180,7 @@ func FindSlowWorkersSoFar(totals []record.Worker) (all []Finding) {
 
 // limitingRate returns the worker's rate in the direction that takes longer.
 func (w *WorkerShare) limitingRate() float64 {
-	if quantileOf(w.rounds, func(u *record.UpdateRow) float64 { return 2*(u.Arrived-u.Finished) - transferSeconds(u) }, 0.5) > 0 {
+	if quantileOf(w.rounds, func(u *record.UpdateRow) float64 { return 2*(u.Arrived-u.UploadStart()) - transferSeconds(u) }, 0.5) > 0 {
 		return w.UpRate
 	}
 	return w.DownRate

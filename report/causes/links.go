@@ -37,7 +37,7 @@ func (r *Analysis) findFullLink(rounds []*record.UpdateRow, workers []WorkerShar
 		replication = medianLogSeconds(rounds) - maxWritesPerCommit*diskSeconds
 	}
 	if replication > 0 {
-		f.Share += shares.Phases[Log]
+		f.Share += shares.Phases[Log] + shares.Phases[Unexplained] // an update that has arrived waits for room in the log
 	}
 	phase, bits := chooseMeasuredPhase(rounds)
 	if f.Share < minNetworkShare || f.Rate == 0 || bits < minBitsPerTransfer {

@@ -31,7 +31,7 @@ func (r *Analysis) groupByWorker() []WorkerShare {
 	byName := map[string]*WorkerShare{}
 	for i := range r.updates {
 		u := &r.updates[i]
-		if name := r.nameWorker(u.Worker); name != "" && u.Verdict != ledger.Duplicate.String() {
+		if name := r.nameWorker(u.Worker); name != "" && u.Verdict != ledger.Duplicate.String() && !u.HasFailed() {
 			if byName[name] == nil {
 				byName[name] = &WorkerShare{Name: name}
 			}
@@ -91,7 +91,7 @@ func medianLogSeconds(rounds []*record.UpdateRow) float64 {
 }
 
 func transferSeconds(u *record.UpdateRow) float64 {
-	return max(0, u.Started-u.Assigned-logSeconds(u)) + u.Arrived - u.Finished
+	return u.Started - u.DownloadStart() + u.Arrived - u.UploadStart()
 }
 
 // quantileOf returns the q-quantile of a value over the rounds, rounding the rank down.
@@ -120,9 +120,9 @@ type transfer struct {
 // listTransfers returns the downloads or the uploads of rounds, in the order of their starts.
 func listTransfers(rounds []*record.UpdateRow, p Phase) (all []transfer) {
 	for _, u := range rounds {
-		t := transfer{u.Finished, u.Arrived, 8 * float64(u.BytesUp)}
+		t := transfer{u.UploadStart(), u.Arrived, 8 * float64(u.BytesUp)}
 		if p == Download {
-			t = transfer{u.Assigned + logSeconds(u), u.Started, 8 * float64(u.BytesDown)}
+			t = transfer{u.DownloadStart(), u.Started, 8 * float64(u.BytesDown)}
 		}
 		if t.bits > 0 && t.to > t.from {
 			all = append(all, t)

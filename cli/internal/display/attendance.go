@@ -71,7 +71,8 @@ func (k *workerAttendance) recordStatus(w web.WorkerStatus, s *web.Status, now t
 	if k.isAnnounced || !hasExpired {
 		return ""
 	}
-	if k.isAnnounced = true; k.process == "" { // the status has the process from before a restart
+	k.isAnnounced = true
+	if k.process == "" { // the status has the process from before a restart
 		return fmt.Sprintf("%s is lost, or is still starting: it sends no heartbeat; the run lacks its clients until it is back", w.ID)
 	}
 	return fmt.Sprintf("%s is lost at version %d (%s): it sends no heartbeat, so it has ended, is frozen or is cut off; "+

@@ -6,7 +6,9 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/charmbracelet/x/ansi"
@@ -30,10 +32,14 @@ var ProgressLineInterval = 3 * time.Second
 // Progress displays the progress of a run. On a terminal it redraws one line; elsewhere it
 // prints a line every few seconds.
 type Progress struct {
-	out                 io.Writer // nil disables the progress display
-	errOut              io.Writer // receives the messages that are shown even with --quiet
-	runName             string
-	isUnlimited         bool      // no stop condition says how much of the run is done
+	out         io.Writer // nil disables the progress display
+	errOut      io.Writer // receives the messages that are shown even with --quiet
+	runName     string
+	isUnlimited bool // no stop condition says how much of the run is done
+
+	mu                  sync.Mutex        // guards the fields below, since trainers report their steps beside the run
+	newest              simulate.Progress // of a simulation
+	roundSteps          problem.RoundSteps
 	startTime           time.Time // time of the first update
 	fractionDoneAtStart float64   // fraction of the run that was done at startTime
 	lastPrintTime       time.Time
@@ -45,6 +51,7 @@ const redrawInterval = 100 * time.Millisecond
 // NewProgress returns the progress display of a run. With quiet it shows only notices.
 func NewProgress(out io.Writer, cfg config.Config, quiet bool) *Progress {
 	p := &Progress{out: out, errOut: out, lastPrintTime: time.Now(), runName: cfg.Name}
+	p.newest.Row.TrainLoss = math.NaN()
 	p.isUnlimited = cfg.Stop.Versions == 0 && cfg.Stop.Rounds == 0 && cfg.Stop.Steps == 0 && cfg.Stop.Time == 0
 	if quiet {
 		p.out = nil
@@ -60,7 +67,20 @@ func IsTerminal(w io.Writer) bool {
 
 // ShowVersion is called after every version of a simulated run.
 func (p *Progress) ShowVersion(at simulate.Progress) {
-	p.Update(at.Done, func() string { return formatSimProgress(at) })
+	p.mu.Lock()
+	p.newest = at
+	steps := p.roundSteps
+	p.mu.Unlock()
+	p.Update(at.Done, func() string { return formatSimProgress(at, steps) })
+}
+
+// ShowSteps is the problem.Machine.ShowSteps of a simulated run.
+func (p *Progress) ShowSteps(steps problem.RoundSteps) {
+	p.mu.Lock()
+	p.roundSteps = steps
+	at := p.newest
+	p.mu.Unlock()
+	p.Update(at.Done, func() string { return formatSimProgress(at, steps) })
 }
 
 // TrackSimulations returns a callback that shows the combined progress of several simulations.
@@ -75,12 +95,14 @@ func (p *Progress) TrackSimulations(weight func(measure.Candidate) float64) func
 		now := at.Done * weight(c)
 		sum += now - done[one{c.Name, draw}]
 		done[one{c.Name, draw}] = now
-		p.Update(sum, func() string { return c.Name + "  " + formatSimProgress(at) })
+		p.Update(sum, func() string { return c.Name + "  " + formatSimProgress(at, problem.RoundSteps{}) })
 	}
 }
 
 // Update shows the finished fraction of the run and a text, rate-limited, unless progress is off.
 func (p *Progress) Update(done float64, text func() string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if p.startTime.IsZero() {
 		p.startTime, p.fractionDoneAtStart = time.Now(), done
 	}
@@ -188,19 +210,22 @@ func TerminalWidth(w io.Writer) int {
 }
 
 // formatSimProgress describes the newest version of a simulation.
-func formatSimProgress(at simulate.Progress) string {
+func formatSimProgress(at simulate.Progress, steps problem.RoundSteps) string {
 	r := at.Row
-	return fmt.Sprintf("version %d  %s virtual", r.Version, console.FormatSeconds(r.Time)) + formatSteps(at.Spending) +
-		formatQuality(r.Metrics.Get, at.EvaluatedVersion, r.Version, r.TrainLoss) + formatPace(at.Spending, r.Time) +
+	return fmt.Sprintf("version %d  %s virtual", r.Version, console.FormatSeconds(r.Time)) + formatSteps(at.Spending, steps) +
+		formatQuality(r.Metrics.Get, at.MainMetrics, at.EvaluatedVersion, r.Version, r.TrainLoss) + formatPace(at.Spending, r.Time) +
 		"  staleness " + console.FormatNumber(r.StalenessMean) + formatTraffic(r.BytesUp, r.BytesDown)
 }
 
-// formatSteps describes the spent part of stop.steps, or returns "".
-func formatSteps(s replica.Spending) string {
-	if s.Budget == 0 {
-		return ""
+// formatSteps describes the spent part of stop.steps, and the steps of long rounds in progress, or returns "".
+func formatSteps(s replica.Spending, open problem.RoundSteps) (text string) {
+	if s.Budget > 0 {
+		text = fmt.Sprintf("  step %d/%d", s.Steps, s.Budget)
 	}
-	return fmt.Sprintf("  step %d/%d", s.Steps, s.Budget)
+	if open.Planned > 0 {
+		text += fmt.Sprintf("  in rounds %d/%d steps", open.Done, open.Planned)
+	}
+	return text
 }
 
 // formatPace describes the learning rate and the samples per second, as far as they are known.
@@ -214,19 +239,29 @@ func formatPace(s replica.Spending, seconds float64) (text string) {
 	return text
 }
 
-// formatQuality describes the newest evaluation, with its version if the run has a later one. Without an
-// evaluated loss it adds the training loss.
-func formatQuality(metric func(name string) (float64, bool), evaluated, newest uint64, trainLoss float64) string {
+// formatQuality describes the newest evaluation, with its version if the run has a later one. It adds the training
+// loss unless an evaluated loss takes its place. main names the metrics of a trainer that must be shown.
+func formatQuality(metric func(name string) (float64, bool), main []string, evaluated, newest uint64, trainLoss float64) string {
 	text := formatModelMetrics(metric)
+	for _, name := range main {
+		isShown := slices.Contains(slices.Concat(problem.Accuracies(), r2Metrics, []string{"loss", "residual"}), name)
+		if v, isMeasured := metric(name); isMeasured && !isShown {
+			text += "  " + ReplaceUnprintable(name) + " " + console.FormatNumber(v)
+		}
+	}
 	if text != "" && evaluated < newest {
 		text += fmt.Sprintf(" (version %d)", evaluated)
 	}
 	_, hasLoss := metric("loss")
-	if _, hasResidual := metric("residual"); !hasLoss && !hasResidual && !math.IsNaN(trainLoss) {
+	_, hasResidual := metric("residual")
+	isOutdated := main != nil && evaluated < newest // a script is evaluated rarely
+	if (isOutdated || !hasLoss && !hasResidual) && !math.IsNaN(trainLoss) {
 		text += "  training loss " + console.FormatNumber(trainLoss)
 	}
 	return text
 }
+
+var r2Metrics = []string{"test_r2", "validation_r2", "train_r2"}
 
 // formatTraffic describes the bytes transferred so far. It returns "" if no uploads are recorded, because
 // client-level privacy withholds them.
@@ -255,7 +290,7 @@ func formatModelMetrics(metric func(name string) (float64, bool)) (text string) 
 			text += fmt.Sprintf("  %s %.1f%%", strings.ReplaceAll(strings.TrimPrefix(name, "test_"), "_", " "), 100*v)
 		}
 	}
-	for _, name := range []string{"test_r2", "validation_r2", "train_r2"} {
+	for _, name := range r2Metrics {
 		if v, measured := metric(name); measured && !math.IsNaN(v) {
 			text += fmt.Sprintf("  %s %.3g", strings.ReplaceAll(strings.TrimPrefix(name, "test_"), "_", " "), v)
 		}
@@ -265,6 +300,10 @@ func formatModelMetrics(metric func(name string) (float64, bool)) (text string) 
 
 // FormatClusterProgress describes the state of a cluster in one line.
 func FormatClusterProgress(s web.Status) string {
+	return formatStandstill(s.Findings) + formatClusterState(s)
+}
+
+func formatClusterState(s web.Status) string {
 	switch {
 	case s.Leader == "":
 		return "electing a leader"
@@ -303,8 +342,8 @@ func FormatClusterProgress(s web.Status) string {
 		}
 	}
 	return formatAwaitedParticipants(s.Awaits) + fmt.Sprintf("version %d  %s", s.Version, console.FormatSeconds(s.Time)) +
-		formatSteps(spending) + formatQuality(metric, evaluated, s.Version, s.TrainLoss) + formatPace(spending, s.Time) +
-		stale + fmt.Sprintf("  %s leads, %d of %d nodes", s.Leader, up, len(s.Nodes)) +
+		formatSteps(spending, s.RoundSteps) + formatQuality(metric, s.MainMetrics, evaluated, s.Version, s.TrainLoss) +
+		formatPace(spending, s.Time) + stale + fmt.Sprintf("  %s leads, %d of %d nodes", s.Leader, up, len(s.Nodes)) +
 		formatTraffic(s.BytesUp, s.BytesDown) // last, since a narrow screen cuts the line
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"weir/config"
 	"weir/coordinator/web"
+	"weir/internal/finding"
 	"weir/problem"
 	"weir/record"
 	"weir/replica"
@@ -67,7 +68,7 @@ func TestProgressSaysWhatItsFiguresBelongTo(t *testing.T) {
 		"virtual  loss 0.25 (version 5)  staleness":               {Row: evaluated, EvaluatedVersion: 5},
 		"virtual  step 30/100  loss 0.25  lr 0.001  60 samples/s": {Row: evaluated, EvaluatedVersion: 7, Spending: spending},
 	} {
-		if got := formatSimProgress(at); !strings.Contains(got, want) {
+		if got := formatSimProgress(at, problem.RoundSteps{}); !strings.Contains(got, want) {
 			t.Errorf("%q lacks %q", got, want)
 		}
 	}
@@ -79,5 +80,38 @@ func TestProgressWithoutALimitShowsNoShare(t *testing.T) {
 	p.lastPrintTime = time.Time{}
 	if p.Update(0, func() string { return "text" }); out.String() != "run: text\n" {
 		t.Errorf("got %q", out.String())
+	}
+}
+
+func TestProgressShowsAScriptsOwnMetricAndSteps(t *testing.T) {
+	s := web.Status{
+		Leader: "node", Version: 4, EvaluatedVersion: new(uint64(0)), TrainLoss: 0.5, RoundSteps: problem.RoundSteps{Done: 3, Planned: 50},
+		Metrics: map[string]float64{"val_acc": 0.25, "loss": 1.5, "other": 7}, MainMetrics: []string{"val_acc"},
+	}
+	s.AddFindings(finding.New(finding.Standstill, finding.Evidence{"duration": "45s"}))
+	const want = "  in rounds 3/50 steps  loss 1.5  val_acc 0.25 (version 0)  training loss 0.5"
+	if got := FormatClusterProgress(s); !strings.Contains(got, want) || !strings.HasPrefix(got, "no progress for 45s  version 4") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestFindingsAreSaidOnce(t *testing.T) {
+	hang := func(seconds string) []web.Alarm {
+		return []web.Alarm{{Kind: web.HungClient, Worker: "w", Text: "hung for " + seconds}}
+	}
+	note := []finding.Finding{finding.NewNote("a note\x1b")}
+	notices := FindingNotices{Shown: new(finding.Shown)}
+	for i, step := range []struct {
+		status web.Status
+		want   string
+	}{
+		{web.Status{Alarms: hang("30s"), Findings: note}, "hung for 30s|warning: a note?"},
+		{web.Status{Alarms: hang("31s"), Findings: note}, ""},
+		{web.Status{}, ""},
+		{web.Status{Alarms: hang("30s"), Findings: note}, "hung for 30s"},
+	} {
+		if got := strings.Join(notices.TakeNotices(&step.status), "|"); got != step.want {
+			t.Errorf("status %d: %q, want %q", i, got, step.want)
+		}
 	}
 }

@@ -2,6 +2,7 @@ package launch
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"weir/cli/console"
 	"weir/cli/internal/builtin"
 	"weir/internal/atomicfile"
+	"weir/internal/finding"
 	"weir/internal/json"
 	"weir/internal/words"
 	"weir/record"
@@ -106,6 +108,14 @@ type Launch struct {
 	UpdateDigest string `json:",omitempty"`
 	// IsUploaded says that the project is too large for manifests, so pods wait for a command to send it.
 	IsUploaded bool `json:",omitzero"`
+
+	shown *finding.Shown
+}
+
+// ShownFindings returns the findings that this command has shown of the launch's run.
+func (l *Launch) ShownFindings() *finding.Shown {
+	l.shown = cmp.Or(l.shown, new(finding.Shown))
+	return l.shown
 }
 
 // siteID is the id of every site, so that its claim is found again from another machine.

@@ -36,6 +36,10 @@ func WriteResults(w io.Writer, id, dir, projectDir string, isPrivate bool) error
 	for _, name := range folders {
 		err = errors.Join(err, addTree(files, path.Join(local.FetchedFolder, id, name), filepath.Join(dir, name), nil))
 	}
+	findings := filepath.Join(dir, record.WorkerFindingsFile)
+	if _, missing := os.Stat(findings); missing == nil {
+		files[path.Join(local.FetchedFolder, id, record.WorkerFindingsFile)] = findings
+	}
 	s := newSender(w)
 	if err == nil && !isPrivate {
 		err = sendUnfinishedStates(s, id, dir)

@@ -34,6 +34,8 @@ func TestARestartHidesOnlyEarlierErrors(t *testing.T) {
 	}{
 		{restarted, WholeLog, "client 1 failed: ValueError"},
 		{restarted, SinceLastStart, ""},
+		{testLog, WarningsSinceLastStart, ""}, // a worker that was given up never starts again
+		{restarted + "2026-01-01T00:00:03Z\twarn\ttrainer\tthe run has it\t{\"finding\": \"trainer\"}\n", SinceLastStart, ""},
 		{restarted + "2026-01-01T00:00:03Z\twarn\ttrainer\tsaving failed\n", SinceLastStart, "saving failed"},
 	} {
 		if got := findLastTrainerError(strings.NewReader(c.log), c.scope); got != c.want {

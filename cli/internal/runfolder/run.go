@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 
 	"weir/cli/console"
@@ -15,24 +14,25 @@ import (
 	"weir/cli/internal/flower"
 	"weir/config"
 	"weir/internal/dirlock"
+	"weir/internal/finding"
 	"weir/record"
 )
 
 // Run is a run in a folder on this machine: new, resumed, or finished and being summarised.
 type Run struct {
-	Config        config.Config
-	Dir           string
-	RerunCommand  string          // the command line that runs the config again
-	DataFlag      string          // the --data flag for follow-up commands, or ""
-	folderLock    *dirlock.Folder // this process's lock on dir
-	Record        *record.Run
-	resumed       bool
-	storedStop    config.Stop    // of the folder's config, before a resume has changed it
-	rateNotice    string         // describes the learning rate with which the run resumes, if that was set
-	InSweep       bool           // the run is part of a sweep
-	FlowerServer  *flower.Server // the live ServerApp of a Flower app, or nil
-	CallerCode    CallerCode
-	shownWarnings sync.Map // by text
+	Config       config.Config
+	Dir          string
+	RerunCommand string          // the command line that runs the config again
+	DataFlag     string          // the --data flag for follow-up commands, or ""
+	folderLock   *dirlock.Folder // this process's lock on dir
+	Record       *record.Run
+	resumed      bool
+	storedStop   config.Stop    // of the folder's config, before a resume has changed it
+	rateNotice   string         // describes the learning rate with which the run resumes, if that was set
+	InSweep      bool           // the run is part of a sweep
+	FlowerServer *flower.Server // the live ServerApp of a Flower app, or nil
+	CallerCode   CallerCode
+	Shown        finding.Shown // the findings that the terminal has shown during the run
 }
 
 // LoadFinished returns the Run for the record of a finished run.

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"weir/cli/console"
 	"weir/cli/internal/display"
@@ -16,6 +14,7 @@ import (
 	"weir/cli/local"
 	"weir/config"
 	"weir/internal/ending"
+	"weir/internal/finding"
 	"weir/internal/semantics"
 	"weir/internal/sourcecode"
 	"weir/internal/supervise"
@@ -34,10 +33,8 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	defer end()
 	warn := opt.Warn
 	opt.Warn = func(err error) {
-		if text, isWarning := strings.CutPrefix(err.Error(), "warning: "); isWarning {
-			j.shownWarnings.Store(text, true)
-		}
-		if warn != nil {
+		var f finding.Finding
+		if isRepeated := errors.As(err, &f) && !j.Shown.Add(f); warn != nil && !isRepeated {
 			warn(err)
 		}
 	}
@@ -52,10 +49,14 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 		}
 	}
 	notify := func(line string) { opt.Warn(errors.New(line)) }
-	if code := measureCode(ctx, j.Dir, j.resumed, j.Config, j.CallerCode); j.resumed {
+	code := measureCode(ctx, j.Dir, j.resumed, j.Config, j.CallerCode)
+	if j.resumed {
 		opt.Resumed = j.newResumeHook(code, notify)
 	} else if err := recordFirstCode(j.Dir, code); err != nil {
 		return nil, simulate.Result{}, j.discardUnstartedRun(err)
+	}
+	if !j.Config.Privacy.Enabled() {
+		opt.Code = code.Digest
 	}
 	var loaded *record.Loaded
 	var finish error
@@ -66,7 +67,8 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	if j.FlowerServer, finish = flower.OpenServer(j.Config, app); finish != nil {
 		return nil, simulate.Result{}, j.discardUnstartedRun(finish)
 	}
-	if opt.Machine.Env = j.FlowerServer.Environment(); j.InSweep { // a sweep skips the code after training
+	opt.Machine.Env = j.FlowerServer.Environment()
+	if j.InSweep { // a sweep skips the code after training
 		defer j.FlowerServer.Close()
 	}
 	modules := NewModuleList(j.Config, j.CallerCode)
@@ -82,6 +84,11 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	result, err := simulate.Run(ctx, j.Config, opt)
 	if result.Summary.Kind == "" { // the run did not start or resume
 		return nil, result, j.discardUnstartedRun(err)
+	}
+	if finish == nil && len(result.Summary.Findings) > len(loaded.Summary.Findings) { // from the code after the scripts' loops
+		if finish = record.AddLateFindings(j.Dir, result.Summary.Findings); finish == nil {
+			loaded, finish = local.WriteReport(j.Dir)
+		}
 	}
 	var diverged *simulate.DivergedError
 	interrupted := errors.Is(err, context.Canceled)
@@ -133,11 +140,13 @@ func SettleModelBackup(dir string, hasFinished bool, notify func(string)) {
 }
 
 // ListNewWarnings returns the warnings of a summary that were not shown during the run.
-func (j *Run) ListNewWarnings(s *record.Summary) []string {
-	return slices.DeleteFunc(slices.Clone(s.Warnings), func(text string) bool {
-		_, isShown := j.shownWarnings.Load(text)
-		return isShown
-	})
+func ListNewWarnings(s *record.Summary, shown *finding.Shown) (warnings []string) {
+	for _, f := range s.ListFindings() {
+		if shown.Add(f) {
+			warnings = append(warnings, display.FormatFinding(f))
+		}
+	}
+	return warnings
 }
 
 // writeClientStates writes the client states that belong to the final model.

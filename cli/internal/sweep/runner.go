@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -15,6 +14,7 @@ import (
 	"weir/cli/internal/display"
 	"weir/cli/internal/runfolder"
 	"weir/config"
+	"weir/internal/finding"
 	"weir/internal/words"
 	"weir/ledger"
 	"weir/problem"
@@ -171,7 +171,7 @@ func (p *sweepProgress) update(i int, cfg config.Config, at simulate.Progress) {
 func (p *sweepProgress) simulate(ctx context.Context, j *runfolder.Run, data string, i int) (*record.Loaded, error) {
 	warn := func(err error) {
 		prefix := ""
-		if strings.HasPrefix(err.Error(), "warning: ") {
+		if f := new(finding.Finding); errors.As(err, f) && f.IsAboutResult() {
 			prefix = j.Dir + ": "
 		}
 		p.printOnce(prefix, err.Error())
@@ -184,8 +184,8 @@ func (p *sweepProgress) simulate(ctx context.Context, j *runfolder.Run, data str
 		err = nil
 	}
 	if err == nil {
-		for _, warning := range j.ListNewWarnings(&run.Summary) {
-			p.printNotice(fmt.Errorf("%s: warning: %s", j.Dir, warning))
+		for _, warning := range runfolder.ListNewWarnings(&run.Summary, &j.Shown) {
+			p.printNotice(fmt.Errorf("%s: %s", j.Dir, warning))
 		}
 	}
 	return run, err

@@ -18,6 +18,7 @@ import (
 type LoggedSelection struct {
 	Delay     time.Duration
 	FailsFrom *atomic.Uint64 // the version from which calls fail; nil or 0 for never
+	Hangs     *atomic.Bool   // calls do not return while it is set; may be nil
 }
 
 func init() {
@@ -30,6 +31,9 @@ func (LoggedSelection) New() selection.Selector { return nil }
 // Select implements selection.Program.
 func (s LoggedSelection) Select(r *selection.Request) (picks []selection.Pick, state []byte, err error) {
 	time.Sleep(s.Delay)
+	for s.Hangs != nil && s.Hangs.Load() {
+		time.Sleep(100 * time.Millisecond)
+	}
 	if s.FailsFrom != nil && s.FailsFrom.Load()-1 < r.Version {
 		return nil, nil, errors.New("typo")
 	}

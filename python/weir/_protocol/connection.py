@@ -42,6 +42,7 @@ class Connection:
         self.wire = wire
         self.memory = memory
         self._cancel_flags: list[Any] = []
+        self._step_counts: list[Any] = []
         loaded = [name for name in ("numpy", "torch", "jax") if name in sys.modules]
         self._send(
             op="hello",
@@ -74,6 +75,7 @@ class Connection:
         shared = mmap.mmap(self.memory, message["bytes"])
         flags = np.frombuffer(shared, np.uint8)
         self._cancel_flags = [flags[at : at + 1] for at in message.get("cancel") or ()]
+        self._step_counts = [np.frombuffer(shared, "<u4", 2, at) for at in message.get("steps", ())]
         return [np.frombuffer(shared, layout.dtype, layout.dim, at) for at in message["slots"]]
 
     def cancel_flag(self, slot: int) -> Any:
@@ -84,6 +86,19 @@ class Connection:
 
         """
         return self._cancel_flags[slot] if self._cancel_flags else None
+
+    def show_steps(self, slot: int, done: int, planned: int) -> None:
+        """Lets weir see how far a slot's round has come.
+
+        Args:
+            slot: Index of the slot.
+            done: The optimiser steps that the round has taken.
+            planned: The steps that it will have.
+
+        """
+        if self._step_counts:
+            counts = self._step_counts[slot]
+            counts[0], counts[1] = done % 2**32, planned % 2**32
 
     def send_description(
         self, layout: Layout, metrics: Mapping[str, str] | None, **fields: Any

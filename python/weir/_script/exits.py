@@ -63,7 +63,7 @@ class ExitHandler:
 
     def _finish_at_exit(self) -> None:
         """Ends the part of a script that has not called `finish`. It stays to evaluate."""
-        status = self._exit_status
+        status, has_ended_early = self._exit_status, False
         try:
             # A wrapper such as Hydra's prints an exception, and exits.
             if isinstance(status.cause, Exception) and not status.is_signalled:
@@ -71,8 +71,10 @@ class ExitHandler:
                 self._has_failed = True
                 return
             if self._rounds is None or self._rules not in semantics.FINISHING_SCRIPTS:
+                has_ended_early = True
                 raise RuntimeError("the script has ended before the run: train until run.over")
             if self._rules in semantics.RESTARTED_SCRIPTS and self._is_exit_an_interruption():
+                has_ended_early = True
                 raise RuntimeError(
                     "the script has ended before the run: train until run.over, "
                     "or end its part with run.finish()"
@@ -91,7 +93,7 @@ class ExitHandler:
             )
             self._rounds.finish_training()
         except Exception as error:
-            self._report_error(error, see_log=not status.is_success())
+            self._report_error(error, see_log=not status.is_success(), ended_early=has_ended_early)
             self._has_failed = True
 
     def _is_exit_an_interruption(self) -> bool:

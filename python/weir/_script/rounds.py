@@ -173,6 +173,9 @@ class Rounds:
     def _exchange_if_due(self) -> None:
         if self._ending.is_over:
             return
+        self._connection.show_steps(
+            self._requests.slot, self._optimizers.steps, self._steps_per_round
+        )
         if self._is_overlapping():
             if self._optimizers.steps >= self._overlap.steps or self._is_cancelled():
                 self._end_overlap()

@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	destinationPattern = regexp.MustCompile(`^(?:[\w.][\w.-]*@)?(\w[\w.:%-]*)$`)
+	destinationPattern = regexp.MustCompile(`^(?:[\w.][\w.@-]*@)?(\w[\w.:%-]*)$`)
 	hostNamePattern    = regexp.MustCompile(`(?m)^hostname (\S+)`)
 	// plainPathPattern matches what a shell needs no quotes for.
 	plainPathPattern = regexp.MustCompile(`^[\w./-]+$`)

@@ -2,9 +2,14 @@ package ssh
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"weir/cli/console"
+	"weir/cli/internal/launch"
+	"weir/config"
 )
 
 // maxSlots is the limit of problem.processes.
@@ -14,14 +19,20 @@ const maxSlots = 4096
 type HostEntry struct {
 	Destination string // may end in =ADDRESS
 	Slots       int    // 0 if the file states none
+	MayMeanPort bool   // the slots were written as MACHINE:N, with an N that is usual for a port
 }
+
+// sshPort and the numbers from minHighPort on are usual for ports, and unusual for the processes of a machine.
+const sshPort, minHighPort = 22, 200
+
+var spacedEqualsPattern = regexp.MustCompile(`(slots)\s*=\s*`)
 
 // ParseHostFile reads the host file of Open MPI, MPICH or DeepSpeed. A line has a machine, and may have slots=N.
 // As in Open MPI, the slots of a repeated machine add up, and a line without any then counts as one.
 func ParseHostFile(text string) (entries []HostEntry, err error) {
 	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
 		line, _, _ = strings.Cut(line, "#")
-		words := strings.Fields(line)
+		words := strings.Fields(spacedEqualsPattern.ReplaceAllString(line, "$1="))
 		if len(words) == 0 {
 			continue
 		}
@@ -42,9 +53,14 @@ func ParseHostFile(text string) (entries []HostEntry, err error) {
 }
 
 func parseHostLine(words []string) (e HostEntry, err error) {
-	e.Destination = words[0]
-	if host, slots, isFound := strings.Cut(words[0], ":"); isFound && !strings.Contains(slots, ":") { // an IPv6 address has more colons
-		e.Destination, words = host, append(words, "slots="+slots)
+	machine, address, hasAddress := strings.Cut(words[0], ":ifhn=") // MPICH's name for the address
+	e.Destination = machine
+	if host, slots, isFound := strings.Cut(machine, ":"); isFound && !strings.Contains(slots, ":") { // an IPv6 address has more colons
+		n, _ := strconv.Atoi(slots) // the loop below refuses what is no number
+		e.Destination, e.MayMeanPort, words = host, n == sshPort || n >= minHighPort, append(words, "slots="+slots)
+	}
+	if hasAddress {
+		e.Destination += "=" + address
 	}
 	if destination, _, _ := strings.Cut(e.Destination, "="); !destinationPattern.MatchString(destination) || destination == "slots" {
 		return e, fmt.Errorf("%q: must be an ssh destination, such as ada@10.0.0.1", e.Destination)
@@ -56,10 +72,33 @@ func parseHostLine(words []string) (e HostEntry, err error) {
 		case !slices.Contains([]string{"slots", "max_slots", "max-slots"}, key):
 			return e, fmt.Errorf("%q: only slots=N and max_slots=N may follow a machine; ports and users belong in ~/.ssh/config", word)
 		case err != nil || n < 1 || n > maxSlots:
-			return e, fmt.Errorf("%q: must be a number from 1 to %d", word, maxSlots)
+			return e, fmt.Errorf("%q: must be a number from 1 to %d; a port belongs in ~/.ssh/config", word, maxSlots)
 		case key == "slots" || e.Slots == 0:
 			e.Slots = n
 		}
 	}
 	return e, nil
+}
+
+// CheckAddresses returns a warning if a node has an address that the other machines cannot reach, and otherwise "".
+func CheckAddresses(machines []launch.Machine, nodes int) string {
+	isRemote := func(m launch.Machine) bool { return !config.IsLoopback(m.Address) }
+	for _, m := range machines[:max(0, nodes)] {
+		if !isRemote(m) && slices.ContainsFunc(machines, isRemote) {
+			return fmt.Sprintf("%s runs a node at %s, which the other machines cannot reach, so the run lacks that node: write %[1]s=ADDRESS",
+				m.Destination, m.Address)
+		}
+	}
+	return ""
+}
+
+// CheckDistinctNodes refuses two nodes with one address. They would need the same ports.
+func CheckDistinctNodes(machines []launch.Machine, nodes int) error {
+	for i, m := range machines[:max(0, nodes)] {
+		if first := slices.IndexFunc(machines, func(o launch.Machine) bool { return o.Address == m.Address }); first < i {
+			return console.Usagef("%s and %s both have the address %s, but each node needs its own: write DESTINATION=ADDRESS, or use --nodes 1",
+				machines[first].Destination, m.Destination, m.Address)
+		}
+	}
+	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"weir/config"
 	"weir/coordinator/web"
 	"weir/internal/ending"
+	"weir/internal/logline"
 	"weir/internal/supervise"
 )
 
@@ -132,7 +133,7 @@ const (
 
 // describeProcess returns the phase of one of the processes, and a sentence about it.
 func (in inspection) describeProcess(s processState) (phase, string) {
-	isWorkerDone := s.Role == workerRole && (in.findOutcome() != "" && s.status == "0" || strings.Contains(s.logEnd, "the run has stopped"))
+	isWorkerDone := s.Role == workerRole && (in.findOutcome() != "" && s.status == "0" || strings.Contains(s.logEnd, logline.RunHasStopped))
 	switch {
 	case s.err != nil:
 		return phaseUnreachable, fmt.Sprintf("%s is on a machine that does not answer: %v", s.ID, s.err)

@@ -73,20 +73,70 @@ func TestRetriesSpendNoTimeLimit(t *testing.T) {
 	}
 }
 
-func TestARetryPauseIsBounded(t *testing.T) {
-	var p retryPause
+func TestAClockPauseIsBounded(t *testing.T) {
+	var p clockPause
 	for _, step := range []struct {
-		at                  time.Duration
-		isBlocked, isActive bool
+		at       time.Duration
+		cause    blockage
+		isActive bool
 	}{
-		{time.Second, true, true},
-		{maxRetryPause, true, true},
-		{maxRetryPause + time.Second, true, false},
-		{time.Hour, false, false},
-		{2 * time.Hour, true, true},
+		{time.Second, blockedByRetries, true},
+		{maxClockPause, blockedByRetries, true},
+		{maxClockPause + time.Second, blockedByRetries, false},
+		{2 * maxClockPause, blockedByAbsence, true},
+		{3 * maxClockPause, blockedByAbsence, false},
+		{time.Hour, unblocked, false},
+		{2 * time.Hour, blockedByRetries, true},
 	} {
-		if p.update(step.isBlocked, step.at); p.isActive != step.isActive {
+		if p.update(step.cause, step.at, false); p.isActive != step.isActive {
 			t.Errorf("at %v the pause is active: %v", step.at, p.isActive)
 		}
+	}
+}
+
+// All workers end after 5 s of 20. A synchronous version takes 270 ms, and the leader needs 3 s to miss them.
+func TestARestartSpendsNoTimeLimit(t *testing.T) {
+	for _, c := range []struct {
+		name, policy             string
+		withNode, isSupervised   bool
+		away                     time.Duration // 0 is for good
+		stoppedBy                string
+		minVersions, maxVersions uint64
+	}{
+		{"the workers are killed", "fedavg", false, false, 40 * time.Second, "time", 60, 74},
+		{"an asynchronous run's", "fedbuff", false, false, 40 * time.Second, "time", 80, 400},
+		{"all is killed", "fedavg", true, false, 40 * time.Second, "time", 60, 74},
+		{"supervised workers load for minutes", "fedavg", false, true, 5 * time.Minute, "time", 60, 74},
+		{"they have left for good", "fedavg", false, false, 0, "time", 1, 19},
+		{"supervised workers never start", "fedavg", false, true, 0, "error", 1, 19},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			cfg := loadConfig(t, "problem: {kind: wards}\nclients: {count: 2, concurrency: 2}\nstop: {time: 20s}\n", "aggregate.kind="+c.policy)
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, cfg, 1)
+				l.tune = func(node *Config) { node.RestartsWorkers = c.isSupervised }
+				l.serve = func(ctx context.Context, c worker.Config) error {
+					c.Emulate = false
+					return worker.Serve[float32](ctx, c, openWards{wards{Dim: 64}, 2})
+				}
+				l.startNode("node-1")
+				l.startWorker("worker-1", 0, 1)
+				time.Sleep(5 * time.Second)
+				l.kill("worker-1")
+				if c.withNode {
+					l.kill("node-1")
+					l.startNode("node-1")
+				}
+				l.link()
+				if c.away > 0 {
+					time.Sleep(c.away)
+					l.startWorker("worker-1", 0, 1)
+				}
+				l.all.Wait()
+				if s := l.summary("node-1"); s.StoppedBy != c.stoppedBy || s.Versions < c.minVersions || s.Versions > c.maxVersions {
+					t.Errorf("stopped by %s at version %d", s.StoppedBy, s.Versions)
+				}
+			})
+		})
 	}
 }

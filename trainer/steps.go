@@ -1,0 +1,47 @@
+package trainer
+
+import (
+	"encoding/binary"
+	"time"
+
+	"weir/problem"
+)
+
+// stepCountBytes is the size of two uint32 after a slot, into which a program may write the steps that its round
+// has taken, and those that it will have. That costs the program no message.
+const stepCountBytes = 8
+
+// stepInterval is the time between two readings of the counts, and the age from which a round is long.
+const stepInterval = time.Second
+
+// watchSteps calls Config.ShowSteps while rounds are long, and once afterwards, until the pool ends.
+func (p *pool) watchSteps() {
+	tick := time.NewTicker(stepInterval)
+	defer tick.Stop()
+	for last := (problem.RoundSteps{}); ; {
+		select {
+		case <-p.done:
+			return
+		case <-tick.C:
+		}
+		steps := p.sumSteps()
+		if steps.Planned > 0 || last.Planned > 0 {
+			p.config.ShowSteps(steps)
+		}
+		last = steps
+	}
+}
+
+func (p *pool) sumSteps() (sum problem.RoundSteps) {
+	p.mu.Lock() // a session's memory is mapped while it is in the list
+	defer p.mu.Unlock()
+	for _, s := range p.sessions {
+		for i := range s.slots {
+			if slot := &s.slots[i]; slot.pendingOp == "work" && slot.steps != nil && time.Since(slot.startedAt) >= stepInterval {
+				sum.Done += int(binary.LittleEndian.Uint32(slot.steps))
+				sum.Planned += int(binary.LittleEndian.Uint32(slot.steps[4:]))
+			}
+		}
+	}
+	return sum
+}
