@@ -4,6 +4,7 @@ import json
 import random
 import sys
 import warnings
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -16,8 +17,9 @@ from torch.optim import lr_scheduler as lr
 
 import weir
 from weir._protocol.budget import RoundBudget
-from weir._protocol.notices import UnsupportedError
-from weir._script.schedulers import FollowingScheduler, check_lengths
+from weir._protocol.notices import UnsupportedError, take_findings
+from weir._script.local_decisions import warn_of_short_schedule
+from weir._script.schedulers import FollowingScheduler, check_lengths, count_scheduler_calls, follow_together
 
 LENGTH = 40
 SCHEDULERS = {
@@ -201,3 +203,57 @@ def test_short_rounds_are_taken_and_reported(tmp_path):
 def test_the_setting_needs_a_budget(tmp_path):
     said = train(tmp_path, "stop={steps: 0, versions: 3}", status=1)
     assert "follow_budget needs a budget: set stop.steps" in said
+
+
+def build_pair():
+    optimizer, warm_up = build("linear")
+    return optimizer, warm_up, lr.CosineAnnealingLR(optimizer, LENGTH // 10)
+
+
+def test_the_schedulers_of_an_optimiser_follow_together():
+    optimizer, warm_up, decay = build_pair()
+    expected = []
+    for step in range(1, LENGTH + 1):
+        expected.append(take_step(optimizer, warm_up)[0])
+        if step % 10 == 0:
+            decay.step()
+    optimizer, warm_up, decay = build_pair()
+    (following,) = follow_together({decay: LENGTH // 10, warm_up: LENGTH})
+    for step in (3, 4, 25, 9, 10, 39):
+        following.check_own_calls()
+        following.place(RoundBudget(LENGTH), step)
+        assert take_step(optimizer, warm_up)[0] == expected[step]
+    assert not take_findings()
+
+
+def test_a_scheduler_that_does_not_follow_is_named():
+    optimizer, warm_up, decay = build_pair()
+    following = FollowingScheduler(warm_up, LENGTH)
+    take_step(optimizer, warm_up)
+    decay.step()
+    following.check_own_calls()
+    assert [finding["kind"] for finding in take_findings()] == ["rate_overridden"]
+
+
+@pytest.mark.parametrize("accumulated, frequency", [(1, 1), (1, 4), (2, 3), (3, 2), (3, 5), (4, 2)])
+def test_lightning_counts_a_frequency_in_batches(accumulated, frequency):
+    trainer = SimpleNamespace(num_training_batches=10, accumulate_grad_batches=accumulated)
+    count = count_scheduler_calls(trainer, SimpleNamespace(interval="step", frequency=frequency))
+    stepped = [batch for batch in range(1, 11) if batch % accumulated == 0 or batch == 10] * 3
+    calls = [batch % frequency == 0 for batch in stepped]
+    assert list(map(count, range(len(calls)))) == [sum(calls[:n]) for n in range(len(calls))]
+
+
+@pytest.mark.parametrize(
+    "kind, budget, clients, is_named",
+    [
+        ("linear", 4 * LENGTH, 4, True),
+        ("linear", 2 * LENGTH, 4, False),  # the budget for data that all clients share
+        ("linear", 4 * LENGTH, 1, False),
+        ("cosine", 4 * LENGTH, 4, False),
+        ("one cycle", 4 * LENGTH, 4, False),
+    ],
+)
+def test_a_warm_up_in_the_schedule_of_a_shard_is_named(kind, budget, clients, is_named):
+    warn_of_short_schedule([FollowingScheduler(build(kind)[1], LENGTH)], budget, clients)
+    assert ["takes 25% of the run" in f["text"] for f in take_findings()] == [True] * is_named

@@ -5,11 +5,16 @@ from __future__ import annotations
 import contextlib
 import itertools
 import random
+import zlib
 from collections import deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
+
+from weir._protocol.notices import warn
+
+_FINGERPRINT_VALUES = 256
 
 
 class Cycle:
@@ -17,7 +22,7 @@ class Cycle:
 
     It calls `set_epoch` on the loader or its sampler. After `load_state_dict` it repeats the
     epoch's shuffle, and skips the batches that were used: by their indices if the data set has any,
-    and otherwise by reading them.
+    and otherwise by reading them. It warns if the epoch then begins with another batch than before.
     """
 
     epoch: int
@@ -39,6 +44,7 @@ class Cycle:
         self._batches: Iterator[Any] | None = None
         self._ahead: deque[Any] = deque()  # a batch that was read to find the end of the epoch
         self._shuffle_state: Any = None  # of the random generators, when the epoch began
+        self._details = _EpochDetails()
 
     def __iter__(self) -> Cycle:
         return self
@@ -54,7 +60,8 @@ class Cycle:
 
     def state_dict(self) -> dict[str, Any]:
         """Returns the position."""
-        return {"epoch": self.epoch, "position": self.position, "random": self._shuffle_state}
+        state = {"epoch": self.epoch, "position": self.position, "random": self._shuffle_state}
+        return state | {"details": dict(vars(self._details))}
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
         """Returns to a position.
@@ -66,6 +73,8 @@ class Cycle:
         self.epoch, self.position = state["epoch"], state["position"]
         self._shuffle_state, self._batches = state["random"], None
         self._ahead.clear()
+        self._details = _EpochDetails()
+        vars(self._details).update(state.get("details", {}))
 
     def _is_epoch_over(self) -> bool:
         """Reads no batch early if the epoch has a length: reading may use random numbers."""
@@ -82,24 +91,30 @@ class Cycle:
         return bool(self._ahead)
 
     def _open_epoch(self) -> Iterator[Any]:
-        for loader in self._parts:
-            _set_epoch(loader, self.epoch)
         if self._shuffle_state is None:
+            self._set_epoch()
             self._shuffle_state = _get_global_state(), [g.get_state() for g in self._generators()]
+            self._details = _EpochDetails(self._parts)
             if self.position == 0:
-                return _iterate(self._loader)
+                return self._details.watch_first_batch(_iterate(self._loader), self.epoch)
         now, (shuffle, own) = _get_global_state(), self._shuffle_state
-        _set_global_state(shuffle)
-        for generator, state in zip(self._generators(), own, strict=False):
-            generator.set_state(state)
         try:
-            # One batch is read in any case, because a sampler shuffles at its first use.
+            self._details.restore(self._parts, self.epoch)
+            self._set_epoch()
+            _set_global_state(shuffle)
+            for generator, state in zip(self._generators(), own, strict=False):
+                generator.set_state(state)
+            # The first batch is read in any case, because a sampler shuffles at its first use.
             with _skipping_indices(self._parts, self.position - 1) as skipped:
-                batches = _iterate(self._loader)
+                batches = self._details.watch_first_batch(_iterate(self._loader), self.epoch)
                 deque(itertools.islice(batches, self.position - skipped), maxlen=0)
             return batches
         finally:
             _set_global_state(now)
+
+    def _set_epoch(self) -> None:
+        for loader in self._parts:
+            _set_epoch(loader, self.epoch)
 
     def _generators(self) -> list[Any]:
         """Returns the torch generators that the loaders and their samplers have of their own."""
@@ -108,6 +123,72 @@ class Cycle:
             getattr(o, n, None) for o in owners for n in ("generator", "synchronized_generator")
         )
         return list({id(g): g for g in found if hasattr(g, "get_state")}.values())
+
+
+class _EpochDetails:
+    """What decides an epoch's order besides the random generators, and the order's fingerprint."""
+
+    def __init__(self, loaders: Sequence[Any] = ()) -> None:
+        self.had_workers: list[bool] = [_has_workers(_unwrap(loader)) for loader in loaders]
+        self.first_batch: int | None = None
+
+    def restore(self, loaders: Sequence[Any], epoch: int) -> None:
+        """Starts or stops persistent workers: only their start draws a seed before the shuffle."""
+        for i, loader in enumerate(map(_unwrap, loaders)):
+            if not getattr(loader, "persistent_workers", False):
+                continue
+            is_recorded = i < len(self.had_workers)  # a state of release 0.7.0 has no details
+            if is_recorded and not self.had_workers[i]:
+                loader._iterator = None
+            elif (is_recorded or epoch > 0) and not _has_workers(loader):
+                iter(loader)
+
+    def watch_first_batch(self, batches: Iterator[Any], epoch: int) -> Iterator[Any]:
+        """Yields an epoch's batches, and warns if the first is another one than last time."""
+        for batch in itertools.islice(batches, 1):
+            before, self.first_batch = self.first_batch, fingerprint_batch(batch)
+            if before not in (None, self.first_batch):
+                warn(
+                    "data_order_not_restored",
+                    f"keep: after a restart, epoch {epoch} begins with another batch than before, "
+                    "so it may repeat and skip samples. Shuffle with torch's generators, or by the "
+                    "epoch in set_epoch. Random changes of samples in persistent workers have this "
+                    "effect too, and are harmless",
+                )
+            yield batch
+        yield from batches
+
+
+def fingerprint_batch(batch: Any, checksum: int = 0) -> int:
+    """Returns a checksum of the first numbers and texts in a batch, or in any nested containers.
+
+    Args:
+        batch: The batch.
+        checksum: That of the parts before it.
+
+    """
+    if isinstance(batch, Mapping | list | tuple):
+        parts = batch.values() if isinstance(batch, Mapping) else batch
+        for part in itertools.islice(parts, _FINGERPRINT_VALUES):
+            checksum = fingerprint_batch(part, checksum)
+        return checksum
+    if hasattr(batch, "reshape") and hasattr(batch, "tolist"):
+        with contextlib.suppress(Exception):  # a sparse or nested tensor has no flat form
+            flat = batch.reshape(-1)
+            batch = str(flat[:: len(flat) // _FINGERPRINT_VALUES | 1].tolist())
+    if isinstance(batch, str | int | float):
+        return zlib.crc32(ascii(batch).encode(), checksum)
+    return checksum
+
+
+def _unwrap(loader: Any) -> Any:
+    """Returns the DataLoader within accelerate's."""
+    is_wrapped = type(loader).__name__ == "DataLoaderShard"
+    return getattr(loader, "base_dataloader", None) if is_wrapped else loader
+
+
+def _has_workers(loader: Any) -> bool:
+    return getattr(loader, "_iterator", None) is not None
 
 
 def _iterate(loader: Any) -> Iterator[Any]:
@@ -138,12 +219,10 @@ def _has_indices(loader: Any) -> bool:
 
 @contextlib.contextmanager
 def _skipping_indices(loaders: list[Any], count: int) -> Iterator[int]:
-    """Makes a DataLoader begin at a later batch, and yields how many batches it leaves out."""
+    """Makes a DataLoader leave out batches after its first, and yields how many."""
     from torch.utils.data import DataLoader
 
-    loader = loaders[0]
-    if type(loader).__name__ == "DataLoaderShard":  # accelerate's
-        loader = getattr(loader, "base_dataloader", None)
+    loader = _unwrap(loaders[0])
     if not (
         len(loaders) == 1
         and type(loader) is DataLoader
@@ -163,13 +242,16 @@ def _skipping_indices(loaders: list[Any], count: int) -> Iterator[int]:
 
 
 class _LaterBatches:
-    """A batch sampler without its first batches."""
+    """A batch sampler without some batches that follow its first."""
 
     def __init__(self, sampler: Any, count: int) -> None:
         self._sampler, self._count = sampler, count
 
     def __iter__(self) -> Iterator[Any]:
-        return itertools.islice(self._sampler, self._count, None)
+        batches = iter(self._sampler)
+        return itertools.chain(
+            itertools.islice(batches, 1), itertools.islice(batches, self._count, None)
+        )
 
     def __len__(self) -> int:
         return len(self._sampler)

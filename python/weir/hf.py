@@ -16,6 +16,7 @@ from weir._protocol import semantics
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script import validation, validation040
 from weir._script.callbacks import add_default_evaluation, choose_validation, should_finish
+from weir._script.local_decisions import warn_of_early_stopping
 from weir._script.shared_files import claim_folder
 from weir._torch.parallel import DEEPSPEED, SUPPORTED
 from weir.cycle import Cycle
@@ -118,6 +119,9 @@ class Callback(transformers.TrainerCallback):
             state.num_train_epochs = _count_own_epochs(trainer)
         if options.get("follow_budget") is True:
             options["follow_budget"] = {trainer.lr_scheduler: state.max_steps}
+            # A warm-up that is given as a share fits any length.
+            self._run._is_length_from_data = args.max_steps <= 0 and not _has_warm_up_share(args)
+        self._warn_of_local_decisions(trainer)
         options.setdefault("tokenizer", getattr(trainer, "processing_class", None))
         if evaluate := options.get("evaluate"):
             options["evaluate"] = lambda: _select_metrics(evaluate(), options.get("metrics"))
@@ -141,6 +145,11 @@ class Callback(transformers.TrainerCallback):
         if self._run._rules in semantics.WHOLE_TRAINING_STATE:
             model = _add_loss_modules(model, getattr(trainer, "loss", None))
         self._run.attach(model, inner, **options)
+
+    def _warn_of_local_decisions(self, trainer: transformers.Trainer) -> None:
+        warn_of_early_stopping(trainer.callback_handler.callbacks, self._run.clients)
+        if trainer.args.load_best_model_at_end and self._run._rules in semantics.UNLOADED_CHECKPOINTS:
+            _warn_of_unloaded_model()
 
     def _wrap_training_step(self, trainer: transformers.Trainer) -> None:
         """Wraps `training_step` to sum the loss of every batch.
@@ -236,18 +245,26 @@ class Callback(transformers.TrainerCallback):
         is_unloaded = vars(self._trainer).pop("_load_best_model", None) is not None
         is_last_stage = self._run._ending.is_over or self._should_finish()
         has_best = args.load_best_model_at_end and state.best_model_checkpoint
-        if has_best and (is_unloaded or is_last_stage):
-            warn(
-                "best_model_not_loaded",
-                "load_best_model_at_end is not applied, since the trainer's checkpoints hold this "
-                "client's own model: it ends with the final global one. Set checkpoint.best "
-                "instead",
-            )
+        if has_best and is_last_stage and not is_unloaded:  # other runs have warned at the start
+            _warn_of_unloaded_model()
         if is_last_stage:
             self._run._end_part()
 
     def _should_finish(self) -> bool:
         return should_finish(self._run, self._trainer, self._finishes)
+
+
+def _warn_of_unloaded_model() -> None:
+    warn(
+        "best_model_not_loaded",
+        "load_best_model_at_end is not applied, since the trainer's checkpoints hold this "
+        "client's own model: it ends with the final global one. The run keeps the best global "
+        "model by the metric in checkpoint.best",
+    )
+
+
+def _has_warm_up_share(args: Any) -> bool:
+    return 0 < (args.warmup_steps or getattr(args, "warmup_ratio", None) or 0) < 1
 
 
 def _declare_main_metric(args: Any, data: Any) -> dict[str, str]:

@@ -30,6 +30,7 @@ from weir._script.job import Job, unwrap_model
 from weir._script.losses import RoundReport
 from weir._script.requests import Requests
 from weir._torch.opacus_noise import NoiseGuard
+from weir.cycle import Cycle
 
 if TYPE_CHECKING:  # it imports torch
     from weir._script.rounds import Rounds
@@ -111,6 +112,7 @@ class Joined:
         self._deciding_metrics: list[str] = message.get("deciding_metrics") or []
         self._budget = read_budget(message)
         self._follows_budget = False
+        self._is_length_from_data = False  # a callback has found that epochs give the length
         self._start_tensors = message.get("start")
         self._noise = NoiseGuard(message["kind"])
         self._report = RoundReport(self._rules)
@@ -265,6 +267,11 @@ class Joined:
             self._unread,
         )
         self._follow_budget(rounds, follow_budget)
+        if self._follows_budget and self._budget is not None and follow_budget:
+            from weir._script.local_decisions import warn_of_short_schedule
+
+            if self._is_length_from_data or _is_whole_epochs(follow_budget, keep):
+                warn_of_short_schedule(rounds.progress.schedulers, self._budget.total, self.clients)
         self._exit_handler.watch_rounds(rounds, self._rules, is_unlimited=self._is_unlimited)
         if not every:
             self._unread.mark_used("round.steps")
@@ -287,12 +294,6 @@ class Joined:
         finished, or at its stop condition.
         """
         self._ending.is_inferred = False
-        if self._follows_budget and not self._ending.is_over:
-            warn(
-                "finished_before_budget",
-                f"follow_budget: client {self.client} has finished before the run, and so idles "
-                "while the others spend the budget: train until run.over",
-            )
         self._end_part()
 
     def step(self) -> None:
@@ -317,6 +318,8 @@ class Joined:
 
         """
         self._report.losses.add(loss, samples)
+        if self._rounds is not None:
+            self._rounds.skipped_steps.record_loss(loss)
 
     def report(
         self, *, rms: float | None = None, ess: float | None = None, **metrics: float | None
@@ -357,7 +360,7 @@ class Joined:
                 "steps of all clients together"
             )
         self._follows_budget = True
-        rounds.progress.follow(check_lengths(lengths))
+        rounds.progress.follow(check_lengths(lengths), self._rules)
 
     def _send_description(
         self, size: int | None, *, is_sized_later: bool, keeps: bool, follows_overlap: bool
@@ -418,6 +421,12 @@ class Joined:
     def _finish_training(self) -> None:
         if self._rounds is None:
             raise UnsupportedError("finish was called before attach")
+        if self._follows_budget and not self._ending.is_over:
+            warn(
+                "finished_before_budget",
+                f"follow_budget: client {self.client} has finished before the run, and so idles "
+                "while the others spend the budget: train until run.over",
+            )
         self._rounds.finish_training()
 
 
@@ -465,6 +474,14 @@ class _Standalone(Joined):
 
     def report(self, **values: float | None) -> None:
         pass
+
+
+def _is_whole_epochs(lengths: Mapping[Any, Any], keep: Sequence[Any] | None) -> bool:
+    """Returns whether a schedule lasts a whole number of passes over a kept loader."""
+    loaders = [item._loader for item in keep or () if isinstance(item, Cycle)]
+    epochs = [len(loader) for loader in loaders if size(loader) and hasattr(loader, "__len__")]
+    counts = [length for length in lengths.values() if isinstance(length, int)]
+    return any(epoch and count % epoch == 0 for epoch in epochs for count in counts)
 
 
 def size(loader: Any) -> int | None:

@@ -6,16 +6,19 @@ import importlib
 import importlib.util
 import math
 import sys
-from collections.abc import Callable, Mapping
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import Any
 
 import torch
 
+from weir._protocol import semantics
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script import validation, validation040
 from weir._script.callbacks import add_default_evaluation, choose_validation, should_finish
+from weir._script.local_decisions import warn_of_early_stopping
+from weir._script.schedulers import StepCalls, count_scheduler_calls
 from weir._script.shared_files import claim_folder
 from weir._script.validation import (
     LIGHTNING_PACKAGES,
@@ -69,7 +72,7 @@ class Callback(_LightningCallback):
         self._finishes = finish
         self._options = options
         self._samples = 1
-        self._is_last_checkpoint_own = False
+        self._is_last_checkpoint_own = self._follows_budget = False
         self._own_limits = ExitStack()  # restores the trainer's length
         for name in LIGHTNING_PACKAGES:  # the script may have imported it after this module
             if name in sys.modules and not isinstance(self, base := sys.modules[name].Callback):
@@ -94,11 +97,17 @@ class Callback(_LightningCallback):
             schedulers = [config.scheduler for config in trainer.lr_scheduler_configs]
             options["keep"] = [*schedulers, trainer.precision_plugin, _Progress(trainer), *keep]
         if options.get("follow_budget") is True:
-            options["follow_budget"] = _measure_schedules(trainer)
-        if options.get("follow_budget") not in (None, False):
-            loop, enter = trainer.fit_loop, self._own_limits.enter_context
-            enter(replace_attributes(loop, max_epochs=-1, min_epochs=None))
-            enter(replace_attributes(loop.epoch_loop, max_steps=-1, min_steps=None))
+            options["follow_budget"] = _measure_schedules(trainer, self._run._rules)
+            intervals = [config.interval for config in trainer.lr_scheduler_configs]
+            self._run._is_length_from_data = trainer.max_steps == -1 and "step" in intervals
+        self._follows_budget = options.get("follow_budget") not in (None, False)
+        if self._follows_budget:
+            is_readable = self._run._rules in semantics.READABLE_LIMITS
+            lift = _lift_stop_tests if is_readable else _lift_limits
+            self._own_limits.enter_context(lift(trainer.fit_loop))
+        warn_of_early_stopping(trainer.callbacks, self._run.clients)
+        if self._run.clients > 1 and any(map(_selects_best, trainer.checkpoint_callbacks)):
+            _warn_of_own_checkpoint()
         loaders = find_validation_data(trainer)
         run_validation = choose_validation(
             self._run, validation.validate_lightning, validation040.validate_lightning
@@ -157,9 +166,8 @@ class Callback(_LightningCallback):
         self._run.step()
         is_last_epoch = trainer.current_epoch + 1 == trainer.max_epochs
         is_last_step = trainer.global_step == trainer.max_steps
-        if (is_last_step or (is_last_epoch and trainer.is_last_batch)) and should_finish(
-            self._run, trainer, self._finishes
-        ):
+        is_at_end = is_last_step or (is_last_epoch and trainer.is_last_batch)
+        if is_at_end and not self._follows_budget and self._should_finish(trainer):
             self._run._finish_training()  # before the trainer's last validation and checkpoint
         trainer.should_stop |= self._run._ending.is_over
 
@@ -174,8 +182,9 @@ class Callback(_LightningCallback):
         if self._run._is_standalone:
             return
         self._own_limits.close()
-        if self._run._ending.is_over or should_finish(self._run, trainer, self._finishes):
-            self._warn_of_own_checkpoint(trainer)
+        if self._run._ending.is_over or self._should_finish(trainer):
+            if any(map(self._has_own_checkpoint, trainer.checkpoint_callbacks)):
+                _warn_of_own_checkpoint()
             self._run._end_part()
 
     def on_save_checkpoint(self, trainer: Any, pl_module: Any, checkpoint: Any) -> None:
@@ -193,23 +202,62 @@ class Callback(_LightningCallback):
                 if folder := getattr(saver, "dirpath", None):
                     claim_folder(folder, "dirpath")
 
-    def _warn_of_own_checkpoint(self, trainer: Any) -> None:
-        for saver in trainer.checkpoint_callbacks:
-            is_selected = getattr(saver, "monitor", None) is not None
-            if getattr(saver, "best_model_path", "") and (
-                is_selected or self._is_last_checkpoint_own
-            ):
-                warn(
-                    "local_best_checkpoint",
-                    'ModelCheckpoint: best_model_path and ckpt_path="best" may give this '
-                    "client's own model, not the global one. Test and save the module as fit "
-                    "leaves it, and set checkpoint.best for the best global model",
-                )
-                return
+    def _should_finish(self, trainer: Any) -> bool:
+        return should_finish(self._run, trainer, self._finishes)
+
+    def _has_own_checkpoint(self, saver: Any) -> bool:
+        has_saved = bool(getattr(saver, "best_model_path", ""))
+        return has_saved and (_selects_best(saver) or self._is_last_checkpoint_own)
 
 
-def _measure_schedules(trainer: Any) -> dict[Any, int]:
-    """Returns each scheduler with the number of times that Lightning would step it."""
+def _selects_best(saver: Any) -> bool:
+    return getattr(saver, "monitor", None) is not None
+
+
+def _warn_of_own_checkpoint() -> None:
+    warn(
+        "local_best_checkpoint",
+        'ModelCheckpoint: best_model_path and ckpt_path="best" may give this '
+        "client's own model, not the global one. Test and save the module as fit "
+        "leaves it, and set checkpoint.best for the best global model",
+    )
+
+
+@contextmanager
+def _lift_limits(loop: Any) -> Iterator[None]:
+    """Takes the trainer's length away from its loop, and from all code that reads it."""
+    with (
+        replace_attributes(loop, max_epochs=-1, min_epochs=None),
+        replace_attributes(loop.epoch_loop, max_steps=-1, min_steps=None),
+    ):
+        yield
+
+
+@contextmanager
+def _lift_stop_tests(loop: Any) -> Iterator[None]:
+    """Takes the trainer's length away only while its loops decide whether to stop."""
+
+    def without_limits(test: property) -> property:
+        def decide(owner: Any) -> Any:
+            with _lift_limits(loop):
+                return test.__get__(owner)
+
+        return property(decide)
+
+    classes = {loop: type(loop), loop.epoch_loop: type(loop.epoch_loop)}
+    for owner, kind in classes.items():
+        names = (n for n in ("done", "_can_stop_early", "_is_training_done") if hasattr(kind, n))
+        tests = {name: without_limits(getattr(kind, name)) for name in names}
+        owner.__class__ = type(kind.__name__, (kind,), tests)
+    try:
+        yield
+    finally:
+        for owner, kind in classes.items():
+            owner.__class__ = kind
+
+
+def _measure_schedules(trainer: Any, rules: int) -> dict[Any, Any]:
+    """Returns each scheduler with the times at which Lightning would step it."""
     if not (configs := trainer.lr_scheduler_configs):
         return {}
     if not trainer.lightning_module.automatic_optimization:
@@ -225,7 +273,10 @@ def _measure_schedules(trainer: Any) -> dict[Any, int]:
             "follow_budget needs the length of the schedule: set the trainer's max_steps, or "
             "max_epochs for a scheduler that steps once an epoch"
         )
-    return {c.scheduler: math.ceil(totals[c.interval] / c.frequency) for c in configs}
+    if rules not in semantics.JOINT_SCHEDULERS or not 0 < per_epoch * steps < math.inf:
+        return {c.scheduler: math.ceil(totals[c.interval] / c.frequency) for c in configs}
+    by_step_first = sorted(configs, key=lambda config: config.interval != "step")
+    return {c.scheduler: StepCalls(steps, count_scheduler_calls(trainer, c)) for c in by_step_first}
 
 
 def _add_base(kind: type, base: type) -> Any:

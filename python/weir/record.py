@@ -80,6 +80,8 @@ class Record:
     def state_dict(self, which: int | Literal["final", "best"] = "final") -> dict[str, Any]:
         """Returns a model as torch's `load_state_dict` takes it.
 
+        It lacks the frozen tensors: for a model that has any, see `load_into`.
+
         Args:
             which: `"final"`, `"best"`, or a version number.
 
@@ -87,6 +89,28 @@ class Record:
         import torch
 
         return {name: torch.tensor(array) for name, array in self.model(which).items()}
+
+    def load_into(self, model: Any, which: int | Literal["final", "best"] = "final") -> Any:
+        """Loads a saved model into a torch module, and returns the module.
+
+        A run saves only what it has trained. Frozen tensors keep the values that the module has, so
+        build the module as the script did, with its pretrained weights and its adapters.
+
+        Args:
+            model: The torch module.
+            which: `"final"`, `"best"`, or a version number.
+
+        """
+        from weir._torch.parallel import unwrap
+
+        module, saved = unwrap(model), self.state_dict(which)
+        if unknown := saved.keys() - module.state_dict().keys():
+            raise ValueError(
+                f"the model lacks {len(unknown)} of the run's {len(saved)} tensors, such as "
+                f"{min(unknown)}: build it as the script did"
+            )
+        module.load_state_dict(saved, strict=False)
+        return model
 
     def _model_path(self, which: int | str) -> Path:
         """Returns the file of a model."""

@@ -74,6 +74,11 @@ LOGGED_METRICS = _since(_RELEASE_070)
 SAVED_INITIAL_STATE = _since(_RELEASE_070)
 """`keep` also replaces a checkpoint that a script wrote in a first round that did not count."""
 
+JOINT_SCHEDULERS = _since(_RELEASE_080)
+"""All schedulers of an optimiser follow the budget together, as the script alone steps them."""
+READABLE_LIMITS = _since(_RELEASE_080)
+"""A Lightning module that follows the budget reads its own `max_epochs` and `max_steps`."""
+
 
 def read_rules(welcome: Mapping[str, Any]) -> int:
     """Returns the run's semantics version. A weir that does not send one is 0.2.0 or older.

@@ -59,6 +59,8 @@ class ExitHandler:
         if self._ending.slot is not None:
             self._job.ranks.wait_at_exit(self._has_failed)
             if not self._has_failed:
+                if self._rounds is not None:
+                    self._rounds.check_final_model()
                 self._connection.send_finished(self._ending.slot)
 
     def _finish_at_exit(self) -> None:
@@ -77,7 +79,7 @@ class ExitHandler:
                 has_ended_early = True
                 raise RuntimeError(
                     "the script has ended before the run: train until run.over, "
-                    "or end its part with run.finish()"
+                    "or end its part with run.finish(). For early stopping, set stop.patience"
                 )
             if not status.is_success():
                 raise RuntimeError(

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from weir._protocol import semantics
 from weir._protocol.budget import RoundBudget
-from weir._script.schedulers import FollowingScheduler
+from weir._script.schedulers import FollowingScheduler, follow_together
 
 
 class Progress:
@@ -17,16 +18,22 @@ class Progress:
         """That of the present round; None if the run has no budget."""
         self.step = 0
         """The step of the round that the present iteration takes, from 0."""
-        self._schedulers: list[FollowingScheduler] = []
+        self.schedulers: list[FollowingScheduler] = []
+        """Those that follow the budget."""
 
     @property
     def share(self) -> float | None:
         """The share of the budget that is spent before the step."""
         return None if self.budget is None else float(self.budget.locate_step(self.step))
 
-    def follow(self, lengths: Mapping[Any, int]) -> None:
+    def follow(self, lengths: Mapping[Any, Any], rules: int) -> None:
         """Replaces the schedulers that follow the budget."""
-        self._schedulers = [FollowingScheduler(s, length) for s, length in lengths.items()]
+        if rules in semantics.JOINT_SCHEDULERS:
+            self.schedulers = follow_together(lengths)
+        else:
+            self.schedulers = [
+                FollowingScheduler(s, length, finds_wrapped=False) for s, length in lengths.items()
+            ]
         self.place_schedulers()
 
     def begin_round(self, work: Mapping[str, Any], step: int) -> None:
@@ -34,7 +41,7 @@ class Progress:
         if self.budget is None:
             return
         self.budget, self.step = self.budget.for_round(work), step
-        for scheduler in self._schedulers:
+        for scheduler in self.schedulers:
             scheduler.begin_round(self.budget)
         self.place_schedulers()
 
@@ -43,8 +50,14 @@ class Progress:
         self.budget, self.step = budget or self.budget, 0
         self.place_schedulers()
 
+    def replace_own_calls(self) -> None:
+        """Is `place_schedulers` after the script's own code, which may have changed the rates."""
+        for scheduler in self.schedulers:
+            scheduler.check_own_calls()
+        self.place_schedulers()
+
     def place_schedulers(self) -> None:
         """Moves the schedulers to the step, wherever the script's own calls have left them."""
-        for scheduler in self._schedulers:
+        for scheduler in self.schedulers:
             assert self.budget is not None
             scheduler.place(self.budget, self.step)

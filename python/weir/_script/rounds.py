@@ -14,6 +14,7 @@ from weir._protocol.unread_keys import UnreadKeys
 from weir._script.copies import EarlyCopies
 from weir._script.ending import Ending
 from weir._script.evaluation import Evaluator
+from weir._script.local_decisions import FinalModel
 from weir._script.losses import RoundReport
 from weir._script.optimizers import Optimizers, Schedule
 from weir._script.overlap import Overlap
@@ -21,6 +22,7 @@ from weir._script.progress import Progress
 from weir._script.requests import Requests
 from weir._script.resumption import find_first_step
 from weir._script.shared_files import SavedFiles
+from weir._script.skipped_steps import SkippedSteps
 from weir._script.training_state import Kept, record_first_round
 from weir._torch.opacus_noise import NoiseGuard
 
@@ -81,8 +83,10 @@ class Rounds:
         # The ranks of one job may save the same file.
         watches_files = options.has_other_clients and self._ranks.count == 1
         self._saved_files = SavedFiles() if watches_files else None
+        self.skipped_steps = SkippedSteps(options.client, connection.send_findings)
         self._kept: Any = None
         self._overlap: Any = None
+        self._final_model: FinalModel | None = None
         if options.keep is not None:
             self._kept = Kept(self._ranks, self._module, options.optimizers, options.keep)
         if options.local.get("overlap") or options.has_auto_overlap:
@@ -108,6 +112,7 @@ class Rounds:
         )
         self._optimizers.attach(self._options.optimizers[0])
         self._optimizers.warn_of_outside_parameters(self._options.optimizers)
+        self.skipped_steps.watch_scalers(lambda: self._optimizers.total_steps)
         self._wait_for_round()
 
     def replace_optimizers(self, optimizers: list[Any], keep: Sequence[Any] | None) -> None:
@@ -143,6 +148,11 @@ class Rounds:
             self._requests.decline_round(self._requests.slot)
         self._wait_for_round()
 
+    def check_final_model(self) -> None:
+        """Runs at the script's exit."""
+        if self._final_model is not None:
+            self._final_model.warn_if_replaced(self._optimizers.total_steps)
+
     def _prepare_step(self, is_counted: bool) -> None:
         """Runs before each step. An iteration's other optimisers stand where the counted one is."""
         if is_counted:
@@ -153,11 +163,12 @@ class Rounds:
             self._early_copies.check()
             self._early_copies = None
         if self._ending.owns_steps:
-            self.progress.place_schedulers()
+            self.progress.replace_own_calls()
 
     def _after_iteration(self) -> None:
         """Runs after each step that ends an iteration."""
         self.progress.step = self._optimizers.steps
+        self.skipped_steps.record_step()
         if self._ending.is_over:
             self._ending.undo_step()
         elif self._kept is None:
@@ -271,6 +282,8 @@ class Rounds:
             return
         if self._saved_files is not None:
             self._saved_files.stop()
+            if self._ending.slot is not None:
+                self._final_model = FinalModel(self._module, self._optimizers.total_steps)
         if self._ending.slot is not None:  # the module holds the final model
             self._optimizers.held_weights.begin_round()
 

@@ -4,51 +4,80 @@ from __future__ import annotations
 
 import copy
 import inspect
+import math
 import warnings
-from collections.abc import Iterator, Mapping
-from contextlib import nullcontext
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any, NamedTuple
 
 import torch
-from torch.optim.lr_scheduler import LRScheduler
+from torch.optim.lr_scheduler import LRScheduler, OneCycleLR
 
 from weir._protocol.budget import RoundBudget
-from weir._protocol.notices import UnsupportedError
+from weir._protocol.notices import UnsupportedError, warn
 
 # Schedulers such as OneCycleLR store their rates in the optimiser, where `keep` would undo an edit.
 _RATE_KEYS = ("lr", "initial_lr", "max_lr", "min_lr")
+_RATE_TOLERANCE = 1e-6
+
+
+class StepCalls(NamedTuple):
+    """When a library steps a scheduler, for one that does not step at even intervals."""
+
+    length: int
+    """The optimiser steps of the whole schedule."""
+    count: Callable[[int], int]
+    """Returns how often the scheduler has stepped after some of them."""
 
 
 class _Snapshot(NamedTuple):
     position: int
-    attributes: list[dict[str, Any]]  # of the scheduler, and of those within it
+    attributes: list[dict[str, Any]]  # of the schedulers, and of those within them
     groups: list[dict[str, Any]]  # the optimiser's settings
 
 
 class FollowingScheduler:
-    """Puts a scheduler where it would be after any number of its steps.
+    """Puts an optimiser's schedulers where they would be after any number of the script's steps.
 
     Most schedulers compute a rate from the one before, so their counter cannot just be set. This
     class returns to a snapshot and steps from there, which also undoes the script's own calls.
+    A position counts the steps of the longest schedule.
     """
 
-    def __init__(self, scheduler: Any, length: int) -> None:
-        """Checks a scheduler, and takes its first snapshot.
+    def __init__(
+        self,
+        scheduler: Any,
+        length: int | StepCalls,
+        others: Mapping[Any, int | StepCalls] | None = None,
+        *,
+        finds_wrapped: bool = True,
+    ) -> None:
+        """Checks the schedulers, and takes their first snapshot.
 
         Args:
             scheduler: The torch scheduler.
             length: The number of its steps in the whole schedule.
+            others: Further schedulers of the same optimiser, with their lengths.
+            finds_wrapped: Whether a scheduler that a script's own class steps follows too.
 
         """
-        self._scheduler, self._length = scheduler, length
-        self._parts = list(_list_parts(scheduler))
-        for part in self._parts:
+        lengths = {scheduler: length, **(others or {})}
+        for part in (part for s in lengths for part in _list_parts(s)):
             _require_step_schedule(part)
-        self._keys = set(_RATE_KEYS)  # the optimiser's settings that belong to the scheduler
-        if count_steps(scheduler):
-            self._rewind()
+        self._optimizer = scheduler.optimizer
+        self.length = max(map(_count_positions, lengths.values()))
+        """The positions of the whole schedule."""
+        # A script steps the scheduler of its epochs after that of its steps.
+        by_length = sorted(lengths, key=lambda s: -_count_positions(lengths[s]))
+        self._counters = {s: _make_counter(lengths[s], self.length) for s in by_length}
+        list_parts = _list_all_parts if finds_wrapped else _list_parts
+        self._parts = [part for s in lengths for part in list_parts(s)]
+        self._keys = set(_RATE_KEYS)  # the optimiser's settings that belong to the schedulers
+        self._has_warned = False
+        if any(map(count_steps, lengths)):
+            self._rewind(list(lengths))
         self._origin = self._round_start = self._latest = self._take_snapshot(0)
-        self._move_to(1)  # shows whether it changes the momentum too
+        self._move_to(1)  # shows whether they change the momentum too
         self._move_to(0)
 
     def begin_round(self, budget: RoundBudget) -> None:
@@ -58,43 +87,89 @@ class FollowingScheduler:
 
     def place(self, budget: RoundBudget, step: int) -> None:
         """Moves to a step of a round. Beyond the budget, that is the schedule's last step."""
-        self._move_to(min(self._length - 1, int(budget.locate_step(step, self._length))))
+        self._move_to(min(self.length - 1, int(budget.locate_step(step, self.length))))
+
+    def check_own_calls(self) -> None:
+        """Warns if the script has left other rates than the schedulers give. Call `place` next."""
+        latest = self._latest
+        if self._has_warned:
+            return
+        own_rates, own_counts = self._read_rates(), list(map(count_steps, self._counters))
+        for position in range(latest.position, min(latest.position + 2, self.length)):
+            if own_counts == [count(position) for count in self._counters.values()]:
+                self._move_to(position)
+                self._latest = latest  # the next step may stand at the same position
+                self._compare_rates(own_rates, self._read_rates(), position)
+                return
+
+    def count_warm_up_steps(self) -> int:
+        """Returns the position at which the rate stops rising, unless that scales with `length`."""
+        if any(isinstance(part, OneCycleLR) for part in self._parts):
+            return 0
+        self._restore(self._origin)
+        peak, rate = 0, self._read_rates()[0]
+        while peak < self.length - 1:
+            self._step(peak, peak + 1)
+            if not self._read_rates()[0] > rate:
+                break
+            peak, rate = peak + 1, self._read_rates()[0]
+        self._restore(self._latest)
+        return peak
+
+    def _compare_rates(self, own: list[float], replayed: list[float], position: int) -> None:
+        for own_rate, rate in zip(own, replayed, strict=True):
+            if not math.isclose(own_rate, rate, rel_tol=_RATE_TOLERANCE, abs_tol=1e-15):
+                self._has_warned = True
+                warn(
+                    "rate_overridden",
+                    f"follow_budget: something else changes the learning rate, and weir undoes "
+                    f"that: at step {position} the script has {own_rate:.3g}, and weir sets "
+                    f"{rate:.3g}. List all schedulers, in the order in which they step, or else "
+                    "set the rate from run.progress",
+                )
+                return
+
+    def _read_rates(self) -> list[float]:
+        return [float(group["lr"]) for group in self._optimizer.param_groups]
 
     def _move_to(self, position: int) -> None:
         snapshots = self._latest, self._round_start, self._origin
         start = next(s for s in snapshots if s.position <= position)
         self._restore(start)
         if start.position < position:
-            self._step(position - start.position)
+            self._step(start.position, position)
         self._latest = self._take_snapshot(position)
         for before, after in zip(start.groups, self._latest.groups, strict=False):
             self._keys.update(key for key in before if _has_changed(before[key], after.get(key)))
 
-    def _step(self, count: int) -> None:
-        # torch warns of a scheduler that steps before its optimiser.
-        is_early = not getattr(self._scheduler.optimizer, "_opt_called", False)
-        with warnings.catch_warnings() if is_early else nullcontext():
-            if is_early:
-                warnings.simplefilter("ignore", UserWarning)
-            for _ in range(count):
-                self._scheduler.step()
+    def _step(self, start: int, end: int) -> None:
+        with allow_early_steps(self._optimizer):
+            for position in range(start, end):
+                for scheduler, count in self._counters.items():
+                    for _ in range(count(position + 1) - count(position)):
+                        scheduler.step()
 
-    def _rewind(self) -> None:
-        """Returns a scheduler that has loaded the script's own checkpoint to its beginning."""
-        if len(self._parts) > 1:
-            raise UnsupportedError(
-                f"follow_budget: the {type(self._scheduler).__name__} has already stepped: attach "
-                "it as it was created, and do not load its state, since weir sets its position"
-            )
-        for group in self._scheduler.optimizer.param_groups:
+    def _rewind(self, schedulers: list[Any]) -> None:
+        """Returns schedulers that have loaded the script's own checkpoint to their beginning."""
+        for scheduler in filter(count_steps, schedulers):
+            if len(list(_list_parts(scheduler))) > 1:
+                raise UnsupportedError(
+                    f"follow_budget: the {type(scheduler).__name__} has already stepped: attach "
+                    "it as it was created, and do not load its state, since weir sets its position"
+                )
+        for group in self._optimizer.param_groups:
             _set_setting(group, "lr", float(group["initial_lr"]))
-        self._scheduler.last_epoch = -1
-        self._scheduler._initial_step()
+        for part in self._parts:
+            if hasattr(part, "last_epoch"):
+                part.last_epoch = -1 if part in schedulers else 0
+        for scheduler in schedulers:
+            if hasattr(scheduler, "last_epoch"):
+                scheduler._initial_step()
 
     def _take_snapshot(self, position: int) -> _Snapshot:
         groups = [
             {key: _read_setting(value) for key, value in group.items() if key != "params"}
-            for group in self._scheduler.optimizer.param_groups
+            for group in self._optimizer.param_groups
         ]
         return _Snapshot(position, [_copy_attributes(vars(p)) for p in self._parts], groups)
 
@@ -102,13 +177,45 @@ class FollowingScheduler:
         for part, attributes in zip(self._parts, snapshot.attributes, strict=True):
             vars(part).update(_copy_attributes(attributes))
         # Groups are known by their index, since load_state_dict replaces them.
-        groups = self._scheduler.optimizer.param_groups
-        for group, saved in zip(groups, snapshot.groups, strict=False):
+        for group, saved in zip(self._optimizer.param_groups, snapshot.groups, strict=False):
             for key in self._keys & saved.keys():
                 _set_setting(group, key, saved[key])
 
 
-def check_lengths(lengths: Any) -> dict[Any, int]:
+def follow_together(lengths: Mapping[Any, int | StepCalls]) -> list[FollowingScheduler]:
+    """Returns one follower for each optimiser, since its schedulers share their rates.
+
+    Args:
+        lengths: Each scheduler with the number of its steps.
+
+    """
+    by_optimizer: dict[int, dict[Any, int | StepCalls]] = {}
+    for scheduler, length in lengths.items():
+        by_optimizer.setdefault(id(getattr(scheduler, "optimizer", None)), {})[scheduler] = length
+    followers = []
+    for group in by_optimizer.values():
+        first = next(iter(group))
+        followers.append(FollowingScheduler(first, group.pop(first), group))
+    return followers
+
+
+@contextmanager
+def allow_early_steps(optimizer: Any) -> Iterator[None]:
+    """Hides torch's warning of a scheduler that steps before its optimiser.
+
+    Args:
+        optimizer: The torch optimiser.
+
+    """
+    if getattr(optimizer, "_opt_called", False):
+        yield
+        return
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", UserWarning)
+        yield
+
+
+def check_lengths(lengths: Any) -> dict[Any, Any]:
     """Returns the option `follow_budget` of `attach`, without accelerate's wrappers.
 
     Args:
@@ -122,14 +229,45 @@ def check_lengths(lengths: Any) -> dict[Any, int]:
         )
     checked = {}
     for scheduler, length in lengths.items():
-        if not (hasattr(length, "__index__") and length > 0):
+        if not (isinstance(length, StepCalls) or (hasattr(length, "__index__") and length > 0)):
             raise UnsupportedError(
                 f"follow_budget: the {type(scheduler).__name__} has {length!r} steps: "
                 "must be a whole number, at least 1"
             )
-        is_wrapped = type(scheduler).__module__ == "accelerate.scheduler"
-        checked[scheduler.scheduler if is_wrapped else scheduler] = int(length)
+        checked[unwrap_scheduler(scheduler)] = (
+            length if isinstance(length, StepCalls) else int(length)
+        )
     return checked
+
+
+def unwrap_scheduler(scheduler: Any) -> Any:
+    """Returns the scheduler that accelerate has wrapped, or the scheduler itself.
+
+    Args:
+        scheduler: The torch scheduler.
+
+    """
+    is_wrapped = type(scheduler).__module__ == "accelerate.scheduler"
+    return scheduler.scheduler if is_wrapped else scheduler
+
+
+def count_scheduler_calls(trainer: Any, config: Any) -> Callable[[int], int]:
+    """Returns a function from a Lightning trainer's optimiser steps to those of a scheduler.
+
+    Lightning counts a scheduler's `frequency` in epochs, or in the batches of the present epoch.
+
+    Args:
+        trainer: The Lightning trainer, whose epochs have a length.
+        config: One of its `lr_scheduler_configs`.
+
+    """
+    batches, accumulated = trainer.num_training_batches, trainer.accumulate_grad_batches
+    per_epoch, frequency = -(-batches // accumulated), config.frequency
+    if config.interval == "epoch":
+        return lambda steps: int(steps // per_epoch // frequency)
+    period = frequency // math.gcd(frequency, accumulated)  # in steps that have all their batches
+    in_epoch = (per_epoch - 1) // period + (batches % frequency == 0)
+    return lambda steps: int(steps // per_epoch * in_epoch + steps % per_epoch // period)
 
 
 def count_steps(scheduler: Any) -> int:
@@ -147,6 +285,28 @@ def _list_parts(scheduler: Any) -> Iterator[Any]:
     yield scheduler
     for inner in getattr(scheduler, "_schedulers", ()):
         yield from _list_parts(inner)
+
+
+def _list_all_parts(scheduler: Any) -> list[Any]:
+    """Also finds the schedulers that a script's own class holds, under any name."""
+    parts = [scheduler]
+    for part in parts:  # the list grows
+        for value in vars(part).values():
+            for inner in value if isinstance(value, list | tuple) else [value]:
+                if isinstance(inner, LRScheduler) and not any(inner is p for p in parts):
+                    parts.append(inner)
+    return parts
+
+
+def _count_positions(length: int | StepCalls) -> int:
+    return length.length if isinstance(length, StepCalls) else length
+
+
+def _make_counter(length: int | StepCalls, positions: int) -> Callable[[int], int]:
+    """Returns a function from a position to the steps that a scheduler has taken there."""
+    if isinstance(length, StepCalls):
+        return length.count
+    return lambda position: position * length // positions
 
 
 def _require_step_schedule(scheduler: Any) -> None:

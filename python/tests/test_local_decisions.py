@@ -1,0 +1,76 @@
+"""Findings for habits that go wrong in a joined script, and the loading of a partly frozen model."""
+
+import json
+import sys
+from types import SimpleNamespace
+
+import pytest
+
+torch = pytest.importorskip("torch")
+
+from sites import run_weir
+
+import weir
+from weir._protocol.notices import take_findings
+from weir._script.local_decisions import warn_of_early_stopping
+from weir._script.skipped_steps import SkippedSteps
+
+
+def test_early_stopping_is_named_if_there_are_other_clients():
+    own = type("Patience", (type("EarlyStoppingCallback", (), {}),), {})()
+    warn_of_early_stopping([SimpleNamespace(), own], 1)
+    assert not take_findings()
+    warn_of_early_stopping([SimpleNamespace(), own], 2)
+    assert "stop.patience and checkpoint.best" in take_findings()[0]["text"]
+
+
+@pytest.mark.parametrize("loss, is_named", [(float("nan"), True), (1.0, False)])
+def test_batches_without_a_step_are_named_if_their_loss_is_not_finite(loss, is_named):
+    sent = []
+    skipped = SkippedSteps(0, lambda: sent.extend(take_findings()))
+    for _ in range(500):
+        skipped.record_loss(torch.tensor(loss))
+    assert [finding["kind"] for finding in sent] == ["steps_skipped"] * is_named
+
+
+SCRIPT = """
+import copy, torch, weir
+run = weir.join()
+torch.manual_seed(0)
+model = torch.nn.Sequential(torch.nn.Linear(4, 4).requires_grad_(False), torch.nn.Linear(4, 1))
+optimizer, scaler = torch.optim.SGD(model[1].parameters(), 0.1), torch.amp.GradScaler("cpu", 2.0**100)
+run.attach(model, optimizer)
+own, batches = copy.deepcopy(model.state_dict()), 0
+while not run.over:
+    overflow = float("inf") if (batches := batches + 1) <= 60 else 1
+    optimizer.zero_grad()
+    scaler.scale(model(torch.ones(4)).square().sum() * overflow).backward()
+    scaler.step(optimizer)
+    scaler.update()
+torch.save(model.state_dict(), run.folder / "final.pt")
+model.load_state_dict(own)
+"""
+
+
+def test_a_script_with_frozen_layers_skipped_steps_and_a_checkpoint_of_its_own(tmp_path):
+    (tmp_path / "t.py").write_text(SCRIPT)
+    config = {
+        "problem": {"kind": "program", "command": [sys.executable, "t.py"], "isolate": True},
+        "clients": {"count": 2},
+        "local": {"steps": 2},
+        "stop": {"versions": 2},
+    }
+    (tmp_path / "t.yaml").write_text(json.dumps(config))
+    ended = run_weir(tmp_path, "sim", "t.yaml", "--out=run")
+    assert ended.returncode == 0, ended.stderr
+    said = [line for line in ended.stderr.splitlines() if line.startswith("weir:")]
+    for words in ("GradScaler has skipped 50 steps", "replaced the final global model"):
+        assert sum(words in line for line in said) == 1, ended.stderr
+    assert 'weir.read("run").load_into(model)' in ended.stdout
+    torch.manual_seed(0)
+    model = torch.nn.Sequential(torch.nn.Linear(4, 4), torch.nn.Linear(4, 1))
+    loaded = weir.read(tmp_path / "run").load_into(model).state_dict()
+    final = torch.load(tmp_path / "run/trainers/0.files/final.pt")
+    assert all(torch.equal(loaded[name], x) for name, x in final.items())
+    with pytest.raises(ValueError, match=r"lacks 2 of the run's 2 tensors, such as 1\.bias"):
+        weir.read(tmp_path / "run").load_into(torch.nn.Linear(4, 1))
