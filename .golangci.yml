@@ -44,6 +44,7 @@ linters:
             - "**/internal/finding/*.go"
             - "**/internal/diagnose/*.go"
             - "**/internal/semantics/*.go"
+            - "**/internal/timeline/*.go"
             - "**/internal/updatememory/*.go"
             - "**/internal/wire/*.go"
             - "!$test"

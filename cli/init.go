@@ -31,6 +31,8 @@ var (
 	starterScriptSource string
 	//go:embed start/script_transformers.py
 	starterTransformersSource string
+	//go:embed start/prepared.py
+	starterPreparedSource string
 	//go:embed start/script.yaml
 	starterScriptYAML string
 )
@@ -38,6 +40,7 @@ var (
 type initCmd struct {
 	Dir string `arg:"" optional:"" default:"." name:"folder" help:"Folder for the files (default: ., the current folder)."`
 
+	Prepare      bool `help:"Write only train.py: a training script with the two lines for weir run."`
 	Script       bool `help:"Write a training script with its own loop, and its config for four sites."`
 	Transformers bool `help:"Like --script, but the script uses transformers.Trainer."`
 }
@@ -47,6 +50,8 @@ func (initCmd) Help() string {
 train-thin-links.yaml the five methods for thin links. Existing files are never overwritten.
 In the folder of a Flower app, it writes only weir.yaml.
 
+With --prepare it writes a script for weir run, which needs no config.
+
 With --script or --transformers it writes only train.py and train.yaml: an ordinary script with AdamW, warm-up and cosine decay,
 which also runs alone, and a config with one budget of steps and the methods of shared-data.yaml. Beside your own train.py it
 writes only the config.
@@ -54,11 +59,15 @@ writes only the config.
 Examples:
 
   weir init digits
+  weir init --prepare tuning
   weir init --script tuning`
 }
 
 // Run writes the starter files. It writes nothing if any of them exists.
 func (c *initCmd) Run(term console.Terminal) error {
+	if c.Prepare {
+		return c.writePreparedScript(term)
+	}
 	if c.Script || c.Transformers {
 		return c.writeScript(term)
 	}
@@ -85,6 +94,22 @@ next: %[4]s sim %[1]s    a built-in model
 	}
 	_, err = fmt.Fprintf(term.Out, "      %s sim %s    also written: your own, with the five methods for thin links\n",
 		flower.WeirCommand(self), thinLinks)
+	return err
+}
+
+// writePreparedScript writes a script for weir run, which needs no config.
+func (c *initCmd) writePreparedScript(term console.Terminal) error {
+	if c.Script || c.Transformers {
+		return console.Usagef("--prepare writes another script than --script and --transformers: choose one")
+	}
+	if err := writeNewFiles(c.Dir, map[string]string{"train.py": starterPreparedSource}); err != nil {
+		return err
+	}
+	self, _ := os.Executable() //nolint:errcheck // on failure, the commands on PATH are used
+	_, err := fmt.Fprintf(term.Out, `wrote %[1]s
+next: %[3]s %[1]s    alone
+      %[2]s run --simulate 1,1,1,1 --compare -- %[3]s %[1]s    on four simulated machines
+`, filepath.Join(c.Dir, "train.py"), flower.WeirCommand(self), flower.PythonCommand(self))
 	return err
 }
 

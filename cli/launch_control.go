@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -245,11 +246,25 @@ func (c *launchFetchCmd) reportOutcome(
 	if outcome == nil {
 		printHeadlineMetrics(term.Err, loaded)
 		printThroughput(term.Err, loaded)
+		if l.HasClientPerSlot() {
+			printDeliveredFiles(term.Err, loaded)
+		}
 	}
 	if advice := adviseAfterFailedLaunch(l); advice != "" {
 		fmt.Fprintln(term.Err, "weir: "+advice)
 	}
 	return cmp.Or(checkRunResult(loaded.Summary), outcome)
+}
+
+// printDeliveredFiles says where the results of a prepared script are.
+func printDeliveredFiles(out io.Writer, l *record.Loaded) {
+	if runfolder.PathExists(l.Dir, launch.OutputFolder) {
+		fmt.Fprintf(out, "  %-19s %s\n", "the script's files", filepath.Join(l.Dir, launch.OutputFolder))
+	}
+	if best := l.Summary.BestModel; best != nil {
+		fmt.Fprintf(out, "  %-19s %s, of version %d\n", "best model", filepath.Join(l.Dir, best.File), best.Version)
+	}
+	fmt.Fprintln(out, "next: "+suggestLoading(l.Dir))
 }
 
 // chooseLogScope returns the part of the logs whose errors still matter when a run has ended with outcome.

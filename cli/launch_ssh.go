@@ -44,28 +44,9 @@ Example:
 
 // Run writes a launch. A command line that release 0.5.0 accepted writes the files that it did.
 func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
-	slots, err := c.readHostFile(term)
+	machines, err := c.resolveMachines(ctx, term)
 	if err != nil {
 		return err
-	}
-	if info, err := os.Stat(c.Machines[0]); err == nil && info.Mode().IsRegular() && len(c.Machines) == 1 && c.Hostfile == "" {
-		fmt.Fprintf(term.Err, "weir: warning: %q counts as a machine; to read the file of that name, put --hostfile before it\n", c.Machines[0])
-	}
-	if c.Nodes == 0 {
-		c.Nodes = 1
-		if len(c.Machines) >= 3 {
-			c.Nodes = 3
-		}
-	}
-	machines, err := ssh.ResolveMachines(ctx, launch.RunProgram, c.Machines, c.Nodes)
-	if err != nil {
-		return err
-	}
-	if warning := ssh.CheckAddresses(machines, c.Nodes); warning != "" {
-		fmt.Fprintln(term.Err, "weir: warning: "+warning)
-	}
-	for i, n := range slots {
-		machines[i].Slots = n
 	}
 	if c.Name+c.Data+c.Hostfile != "" || c.GPUs != 0 || c.Port != 0 || len(c.Env)+len(c.Secret)+len(c.Setup) > 0 ||
 		slices.ContainsFunc(c.Machines, func(m string) bool { return strings.Contains(m, "=") }) {
@@ -79,6 +60,34 @@ func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
 		fmt.Fprintf(term.Err, "weir: warning: there is no new launch: %v\n", err)
 	}
 	return nil
+}
+
+// resolveMachines returns the machines with their addresses and slots, and settles the number of nodes.
+func (c *launchSSHCmd) resolveMachines(ctx context.Context, term console.Terminal) ([]launch.Machine, error) {
+	slots, err := c.readHostFile(term)
+	if err != nil {
+		return nil, err
+	}
+	if info, err := os.Stat(c.Machines[0]); err == nil && info.Mode().IsRegular() && len(c.Machines) == 1 && c.Hostfile == "" {
+		fmt.Fprintf(term.Err, "weir: warning: %q counts as a machine; to read the file of that name, put --hostfile before it\n", c.Machines[0])
+	}
+	if c.Nodes == 0 {
+		c.Nodes = 1
+		if len(c.Machines) >= 3 {
+			c.Nodes = 3
+		}
+	}
+	machines, err := ssh.ResolveMachines(ctx, launch.RunProgram, c.Machines, c.Nodes)
+	if err != nil {
+		return nil, err
+	}
+	if warning := ssh.CheckAddresses(machines, c.Nodes); warning != "" {
+		fmt.Fprintln(term.Err, "weir: warning: "+warning)
+	}
+	for i, n := range slots {
+		machines[i].Slots = n
+	}
+	return machines, nil
 }
 
 // readHostFile sets the machines if a file names them, and returns their slots.
@@ -141,7 +150,11 @@ func (c *launchSSHCmd) writeLaunch(term console.Terminal, machines []launch.Mach
 	if err != nil {
 		return err
 	}
-	settleSlots(term, cfg, s)
+	if cfg.Problem.IsPrepared() && launch.CountSlots(machines) == cfg.Clients.Count {
+		s.MaxClients, plan.Workers = cfg.Clients.Capacity(), plan.AssignSlots(machines, plan.ListWorkerNames(len(machines)))
+	} else {
+		settleSlots(term, cfg, s)
+	}
 	s.Needs = launch.Needs{GPUs: c.GPUs, AssignsDevices: s.Needs.AssignsDevices} // a worker has its whole machine
 	return run.createLaunch(term, s, plan, project)
 }

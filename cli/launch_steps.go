@@ -98,11 +98,16 @@ type stepResultsCmd struct {
 	Project string
 	Private bool
 	Wait    time.Duration
+
+	WithoutFiles bool
 }
 
 // Run archives the results of a process.
 func (c *stepResultsCmd) Run(ctx context.Context, term console.Terminal) error {
 	launch.AwaitRecord(ctx, c.Dir, c.Wait)
+	if c.WithoutFiles {
+		return launch.WriteResultsWithoutFiles(term.Out, c.ID, c.Dir)
+	}
 	return launch.WriteResults(term.Out, c.ID, c.Dir, c.Project, c.Private)
 }
 

@@ -39,6 +39,7 @@ const (
 // commands lists the subcommands of weir, each in its own file, grouped as in help --all.
 type commands struct {
 	Init     initCmd     `cmd:"" group:"runs" help:"Write a starter config, and a PyTorch trainer to edit."`
+	Run      runCmd      `cmd:"" group:"runs" help:"Train one script on several machines, or simulate them."`
 	Sim      simCmd      `cmd:"" group:"runs" help:"Simulate a run on a virtual clock."`
 	Sweep    sweepCmd    `cmd:"" group:"runs" help:"Compare configs, or values of a key, over several seeds."`
 	Report   reportCmd   `cmd:"" group:"runs" help:"Make a report of one run, or compare several."`

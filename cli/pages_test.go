@@ -277,8 +277,8 @@ const (
 set -e -o pipefail
 go() { GOBIN=$PWD/bin command go -C "$REPOSITORY" "$@"; }
 `
-	alone = "unshare --net --mount --pid --fork --kill-child --mount-proc"
-	hosts = `PATH=$REPOSITORY/tests/scripts/testdata/bin:$PATH
+	isolated = "unshare --net --mount --pid --fork --kill-child --mount-proc"
+	hosts    = `PATH=$REPOSITORY/tests/scripts/testdata/bin:$PATH
 ip link set lo up
 mkdir -p /run/netns
 mount -t tmpfs none /run/netns
@@ -346,7 +346,7 @@ func here(text string) string { return strings.ReplaceAll(text, "10.0.0.", "127.
 
 // What pages want is looked for once: importing torch takes longer than most of them.
 var (
-	lacksHosts   = lacking(append(strings.Fields(alone), "ip", "link")...)
+	lacksHosts   = lacking(append(strings.Fields(isolated), "ip", "link")...)
 	lacksTorch   = lacking("python", "-c", "import weir, torch")
 	lacksPackage = lacking("python", "-c", "import weir")
 	lacksPython  = lacking("python", "-c", "import weir, torch, jax, flwr")
@@ -370,7 +370,7 @@ func runPage(t *testing.T, page, script, data string) {
 	var lacks error
 	switch {
 	case strings.Contains(script, "scripts/"):
-		shell = append(strings.Fields(alone), "bash", "-x", "-c", everywhere+hosts+script)
+		shell = append(strings.Fields(isolated), "bash", "-x", "-c", everywhere+hosts+script)
 		lacks = lacksHosts()
 	case page == "docs/consortium.md", page == "docs/privacy.md":
 		lacks = lacksTorch()

@@ -29,6 +29,8 @@ type simCmd struct {
 	Attach []int  `hidden:"" help:"Descriptors of a socket and of shared memory: the program that started weir does the clients' work (trainer/PROTOCOL.md)."`
 
 	Code map[string]string `hidden:"" help:"Digests of what that program serves, by role: trainer, combine, select, and the values that they read."`
+
+	showsOneScript bool // the terminal has only what the script of client 0 prints
 }
 
 func (simCmd) Help() string {
@@ -59,6 +61,9 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	j.RerunCommand = display.FormatCommand("sim", cmp.Or(c.Config, filepath.Join(j.Dir, "config.yaml")), c.Set)
+	if c.showsOneScript { // weir run deletes the file of the config
+		j.RerunCommand = display.FormatCommand("sim", filepath.Join(j.Dir, "config.yaml"), nil)
+	}
 	j.DataFlag, j.CallerCode = c.formatDataFlag(), c.Code
 	printWarnings(term, j.Config)
 	p := display.NewProgress(term.Err, j.Config, c.Quiet)

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"weir/cli/console"
 	"weir/cli/internal/display"
@@ -20,6 +21,13 @@ func (c *simCmd) hasAttachedTrainer() bool {
 // describeMachine returns the simulation's machine, with the program that started weir.
 func (c *simCmd) describeMachine(p *display.Progress) problem.Machine {
 	m := problem.Machine{Data: c.Data, Attached: c.Attach, Print: p.PrintLine, ShowSteps: p.ShowSteps}
+	if c.showsOneScript {
+		m.Print = func(line string) {
+			if own, isOwn := strings.CutPrefix(line, "[client 0] "); isOwn || !strings.HasPrefix(line, "[client ") {
+				p.PrintLine(own)
+			}
+		}
+	}
 	if len(c.Attach) == 2 && !c.hasAttachedTrainer() {
 		m.Attached, m.Functions = nil, &problem.AttachedFunctions{
 			Socket: c.Attach[0], Memory: c.Attach[1], Combines: c.Code["combine"] != "", Selects: c.Code["select"] != "",

@@ -289,7 +289,7 @@ func suggestNextCommand(j *runfolder.Run) string {
 		return "weir report " + display.ShellQuote(closest) + " " + display.ShellQuote(j.Dir)
 	}
 	if p, isProgram := j.Config.Problem.Config.(program.Config); isProgram && p.Isolate { // its user wants a model, and no comparison
-		return fmt.Sprintf("load the model in Python with weir.read(%q).state_dict()", j.Dir)
+		return suggestLoading(j.Dir)
 	}
 	own, other := aggregate.Policies.NameOf(j.Config.Aggregate.Policy), "adaptive"
 	switch {
@@ -303,6 +303,15 @@ func suggestNextCommand(j *runfolder.Run) string {
 	}
 	const flag = " --set aggregate.kind="
 	return strings.Replace(j.RerunCommand, flag+own, "", 1) + flag + other + j.DataFlag
+}
+
+// suggestLoading says how to load a run's model. The run has saved only the tensors that it has trained.
+func suggestLoading(dir string) string {
+	line := fmt.Sprintf("build the model as the script does, with any frozen weights, and load it with weir.read(%q).load_into(model)", dir)
+	if runfolder.PathExists(dir, record.ExportFolder) {
+		line += "\n      or load " + filepath.Join(dir, record.ExportFolder) + " with from_pretrained"
+	}
+	return line
 }
 
 // countVariedSections counts the sections in which the user has set two runs apart. It returns 0 unless

@@ -151,7 +151,7 @@ func (c Cluster) For(run Config) (Cluster, error) {
 			missing = append(missing, uint32(id))
 		}
 	}
-	if len(missing) > 0 {
+	if len(missing) > 0 && !run.Problem.IsPrepared() { // such a client has no data of its own, and leaves with its machine
 		faults = append(faults, c.newError("workers", "no worker has clients %s: all %d clients (clients.count) must be assigned",
 			truncate(NewClientIDs(missing).String()), run.Clients.CountExpected()))
 	}

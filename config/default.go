@@ -132,6 +132,7 @@ func (c *Config) deriveDefaults(given settings) settings {
 		d.addImpliedSettings(newCause("problem.dataset has LEAF's users"), "problem.partition.kind=natural")
 	}
 	c.deriveClipDefaults(d)
+	c.derivePreparedDefaults(d)
 	c.derivePooledDefaults(d)
 	c.deriveMemoryDefaults(d)
 	if _, buffers := c.Aggregate.Policy.(aggregate.FedBuff); buffers && c.InFlight() < 2*aggregate.DefaultSize {

@@ -208,6 +208,9 @@ func (c *Config) DescribeData(d *problem.Description) string {
 // Fits returns an error if the opened problem does not match the config. Every client must have
 // data. In a private description, a sample count of 0 marks a client of another worker.
 func (c Config) Fits(d *problem.Description) error {
+	if (d.Timeline != nil) != c.Problem.IsPrepared() {
+		return c.Fault("problem.prepared", "must be true if the script calls weir.prepare, and otherwise false")
+	}
 	countKey := c.findCapacityKey()
 	if n := d.Clients(); n != c.Clients.Capacity() {
 		return c.Fault(countKey, "must be %d, the number of clients that the problem has data for", n)

@@ -70,6 +70,7 @@ func (c Config) Validate() error {
 		v.checkJoining()
 		v.checkWaitForAll()
 		v.checkClients()
+		v.checkPrepared()
 		v.checkPooled()
 		v.checkLocal()
 		v.checkCompression()

@@ -14,7 +14,8 @@ from concurrent.futures import ThreadPoolExecutor
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from conformance import endings, matrix, scripts
+from conformance import composed, endings, matrix, scripts
+from conformance.composed import ComposedCell
 from conformance.endings import EndingCell
 from conformance.matrix import Cell
 from conformance.runner import AnyCell, Result, start_runner
@@ -29,6 +30,7 @@ def parse_arguments() -> argparse.Namespace:
         metavar="CELL",
         help=f"a name, {'/'.join(Cell._fields).upper()}, "
         f"ending/{'/'.join(EndingCell._fields).upper()}, script/KIND/COMMAND, "
+        f"composed/{'/'.join(ComposedCell._fields).upper()}, "
         "or a pattern such as 'gan/*/join/*'",
     )
     parser.add_argument("--all", action="store_true", help="run the full matrix")
@@ -46,12 +48,15 @@ def select_cells(arguments: argparse.Namespace) -> list[AnyCell]:
     named: dict[str, AnyCell] = {str(cell): cell for cell in endings.all_cells()}
     named |= {str(cell): cell for cell in scripts.all_cells()}
     named |= {name: Cell.parse(name) for name in arguments.cells if matrix.is_valid(name)}
+    named |= {name: cell for name in arguments.cells if (cell := ComposedCell.parse(name))}
     if arguments.cells and all(name in named for name in arguments.cells):
         return list(dict.fromkeys(named[name] for name in arguments.cells))
     sample = matrix.pairwise_cells if arguments.pairs else matrix.short_cells
     ending_sample = endings.pairwise_cells if arguments.pairs else endings.short_cells
+    is_wide = arguments.all or arguments.pairs  # all composed scripts would take hours
     cells: list[AnyCell] = [
-        *(scripts.all_cells if arguments.all or arguments.pairs else scripts.short_cells)(),
+        *(composed.pairwise_cells if is_wide else composed.short_cells)(arguments.seed),
+        *(scripts.all_cells if is_wide else scripts.short_cells)(),
         *(endings.all_cells if arguments.all else ending_sample)(),
         *(matrix.all_cells if arguments.all else sample)(arguments.seed),
     ]

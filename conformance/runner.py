@@ -15,20 +15,22 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
-from conformance import scripts
+from conformance import composed_oracle, scripts
+from conformance.composed import ComposedCell
 from conformance.endings import EndingCell
 from conformance.matrix import Cell
 from conformance.models import module_of
 from conformance.scripts import ScriptCell
 from conformance.service import Service
 
-AnyCell = Cell | EndingCell | ScriptCell
+AnyCell = Cell | EndingCell | ScriptCell | ComposedCell
 
 CELL_TIMEOUT = 300
 """Seconds after which a run or its oracle hangs. A cell takes about one."""
 
 _ABSENCE_WARNING = re.compile(r".*(forgot client|absen|has ended before|trains again).*")
 _SCRIPT_WARNING = re.compile(r"weir: (output_dir|torch.save|evaluate|keep|finish|follow).*")
+_SHARD_WARNING = "this client's data gives the schedule"
 _HERE = Path(__file__).resolve().parent
 
 
@@ -44,6 +46,8 @@ def _libraries(cell: AnyCell) -> list[str]:
     of_api = {"hf": ["transformers.trainer"], "lightning": ["lightning"]}.get(cell.api, [])
     if isinstance(cell, ScriptCell) and cell.kind in ("sft", "dpo"):
         of_api += ["conformance.models.with_trl", f"trl.trainer.{cell.kind}_trainer"]
+    if isinstance(cell, ComposedCell):
+        return ["torch._dynamo", *of_api]
     if not isinstance(cell, Cell):
         return ["conformance.models.with_bert", "torch._dynamo", *of_api]
     module = module_of(cell.model)
@@ -72,6 +76,8 @@ class Runner:
                 return self._run_ending(cell, folder)
             if isinstance(cell, ScriptCell):
                 return self._run_script(cell, folder)
+            if isinstance(cell, ComposedCell):
+                return self._run_composed(cell, folder)
             return self._run_model(cell, folder)
         except subprocess.TimeoutExpired:
             return Result("wrong", f"no result after {CELL_TIMEOUT} s")
@@ -112,9 +118,31 @@ class Runner:
         run = self._call(resume, folder)
         if run.returncode != 0:
             return Result("wrong", f"the resumed run ended with: {run.stderr.strip()}")
-        if warning := _SCRIPT_WARNING.search(said + run.stderr):
+        # The sites of these cells have shards, from whose length the schedule is built.
+        if cell.follows_budget and _SHARD_WARNING not in said + run.stderr:
+            return Result("wrong", "weir has not named the schedule that comes from a shard")
+        lines = [line for line in (said + run.stderr).splitlines() if _SHARD_WARNING not in line]
+        if warning := _SCRIPT_WARNING.search("\n".join(lines)):
             return Result("wrong", f"a correct script has caused a warning: {warning[0]}")
         return self._judge("conformance.script_oracle", str(cell), folder)
+
+    def _run_composed(self, cell: ComposedCell, folder: Path) -> Result:
+        config = cell.config(self._launcher, folder)
+        command, said = self._prepare_run(cell.command, config, folder), ""
+        if cell.fault == "pause":
+            said = self._train_until_interrupt(command, folder)
+            command = [self._binary, cell.command, "--resume=run", "-q"]
+        run = self._call(command, folder)
+        (folder / "weir.log").write_text(said := said + run.stderr)
+        if run.returncode != 0:
+            named = cell.refusal and re.search(cell.refusal, said)
+            return Result("refused" if named else "wrong", f"weir ended with: {said.strip()}")
+        if cell.refusal:
+            return Result("wrong", "weir ended with status 0, but must refuse the script")
+        if (alone := self._call(config["problem"]["command"], folder)).returncode != 0:
+            return Result("wrong", f"the script alone ended with: {alone.stderr.strip()}")
+        errors = list(composed_oracle.judge(cell, folder, said))
+        return Result("wrong" if errors else "right", "\n".join(errors))
 
     def _train_until_interrupt(self, command: list[str], folder: Path) -> str:
         """Kills weir when a script asks for that, and returns what weir has said."""

@@ -80,7 +80,7 @@ func (t *taskScheduler[T]) selectTask() protocol.Task {
 	case t.cfg.Run.Evaluate.By == "clients" && (!s.Ledger.Started() || !t.updateWorkersReconnectedLocked(s) || t.updateHoldLocked(s)):
 	case t.evaluator.problem == nil:
 		if v := t.evaluator.queue.takeVersionLocked(); v != nil {
-			return protocol.Task{Evaluate: v.Number + 1}
+			return protocol.Task{Evaluate: v.Number + 1, Position: s.FindPosition(v.Number)}
 		}
 	}
 	return protocol.Task{}

@@ -107,7 +107,7 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 			return err
 		}
 	}
-	if err := n.checkpointer.saveCheckpoints(n.runRecord, n.state, e, n.cfg.Run.Checkpoint.Best != "", n.downloads.versions); err != nil {
+	if err := n.checkpointer.saveCheckpoints(n.runRecord, n.state, e, n.cfg.Run.KeepsBestModel(), n.downloads.versions); err != nil {
 		return err
 	}
 	if e.Finished {

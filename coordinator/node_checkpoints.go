@@ -153,7 +153,7 @@ func (k *modelCheckpointer[T]) adoptCandidate(v *ledger.Version[T]) {
 // releaseEvaluatedLocked releases a version whose evaluation is being proposed, unless the version may
 // turn out to be the best.
 func (n *node[T]) releaseEvaluatedLocked(v *ledger.Version[T]) {
-	if n.runRecord != nil && n.cfg.Run.Checkpoint.Best != "" {
+	if n.runRecord != nil && n.cfg.Run.KeepsBestModel() {
 		n.checkpointer.adoptCandidate(v)
 	} else {
 		n.state.Model.Release(v)

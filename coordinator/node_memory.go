@@ -71,7 +71,7 @@ func maxBytesWithSpilling(run config.Config, dim int) int64 {
 	if run.Evaluate.By == "node" {
 		live += model
 	}
-	if run.Checkpoint.Best != "" {
+	if run.KeepsBestModel() {
 		live += model // a replaced version is read back from its file
 	}
 	if run.Combines() {
@@ -146,7 +146,7 @@ func maxDiskBytes(run config.Config, dim int, spills bool) int64 {
 	if every := run.Checkpoint.Every.Versions; every > 0 {
 		total += int64(run.Stop.Versions/every) * model
 	}
-	if run.Checkpoint.Best != "" {
+	if run.KeepsBestModel() {
 		total += 2 * model // the best model, and the next while it is written
 	}
 	if spills {

@@ -102,6 +102,9 @@ func (p *statusReporter[T]) runStatus() web.Status {
 	s.Run, s.Node, s.Leader = p.cfg.Run.Name, p.cfg.Node, p.quorum.Status().Leader
 	s.Time = float64(now) / 1e9
 	s.Done = max(replica.Done(&p.cfg.Run.Stop, s.Version, now), replica.WorkDone(&p.cfg.Run, s.Updates.Committed, s.Steps))
+	if s.StepBudget > 0 { // a script's own length is no key of the config
+		s.Done = max(s.Done, min(1, float64(s.Steps)/float64(s.StepBudget)))
+	}
 	s.Metrics = map[string]float64{}
 	for _, m := range v.metrics {
 		s.Metrics[m.Name] = m.Value

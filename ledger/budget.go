@@ -12,6 +12,7 @@ import (
 type stepBudget struct {
 	spent   uint64
 	clients []budgetClient
+	script  *scriptPlan // nil without Config.FollowsScript
 }
 
 type budgetClient struct {
@@ -19,8 +20,11 @@ type budgetClient struct {
 	steps    uint64                 // of its newest admitted update
 }
 
-// newStepBudget returns nil unless c has stop.steps.
+// newStepBudget returns nil unless c has stop.steps, or follows a script.
 func newStepBudget(c *Config) *stepBudget {
+	if c.FollowsScript {
+		return &stepBudget{script: new(scriptPlan)}
+	}
 	if c.Stop.Steps == 0 {
 		return nil
 	}
@@ -44,6 +48,10 @@ func (b *stepBudget) recordAdmission(client uint32, steps uint64) { b.clients[cl
 // recordCommit spends the steps of a version's updates, and measures how far the run has come during
 // each of their rounds. The rounds of a client that trains without pause therefore tile the budget.
 func (b *stepBudget) recordCommit(updates []Update) {
+	if b.script != nil {
+		b.spent = max(b.spent, b.script.end)
+		return
+	}
 	for _, u := range updates {
 		b.spent += b.clients[u.Client].steps
 	}
@@ -53,6 +61,14 @@ func (b *stepBudget) recordCommit(updates []Update) {
 			k.position.Pace = float64(k.position.Span) / float64(k.steps)
 		}
 	}
+}
+
+// isSpent reports whether the run has reached stop.steps, or the end of its script.
+func (b *stepBudget) isSpent(limit uint64) bool {
+	if b.script != nil {
+		limit = b.script.length
+	}
+	return limit > 0 && b.spent >= limit
 }
 
 // findPosition returns the position of a client's newest round. b may be nil.
@@ -68,6 +84,9 @@ func (b *stepBudget) appendSnapshot(w *snapshotWriter) {
 	for _, k := range b.clients {
 		w.putUints(k.position.Spent, k.position.Span, math.Float64bits(k.position.Pace), k.steps)
 	}
+	if b.script != nil {
+		w.putUints(b.script.end, b.script.length)
+	}
 }
 
 // restoreSnapshot marks r as failed if a client that has had a round has no position.
@@ -76,6 +95,9 @@ func (b *stepBudget) restoreSnapshot(r *wire.Reader, clients []clientState) {
 	b.clients = make([]budgetClient, r.Count(4*8))
 	for i := range b.clients {
 		b.clients[i] = budgetClient{problem.BudgetPosition{Spent: r.Uint64(), Span: r.Uint64(), Pace: r.Float()}, r.Uint64()}
+	}
+	if b.script != nil {
+		b.script = &scriptPlan{r.Uint64(), r.Uint64()}
 	}
 	for i := len(b.clients); i < len(clients); i++ {
 		r.Failed = r.Failed || clients[i].phase != absent && clients[i].phase != idle

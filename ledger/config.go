@@ -65,6 +65,8 @@ type Config struct {
 	RoundSteps int
 	// WeighsSteps says that the weights or the server optimiser depend on each update's optimiser steps.
 	WeighsSteps bool
+	// FollowsScript says that a script's timeline is the step budget: see PlanVersion.
+	FollowsScript bool
 	// HasProbes says that a client's first round may be a short one, which measures its speed.
 	HasProbes bool
 

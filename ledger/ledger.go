@@ -3,6 +3,7 @@ package ledger
 import (
 	"math"
 	"math/rand/v2"
+	"strings"
 
 	"weir/aggregate"
 	"weir/internal/ending"
@@ -137,6 +138,10 @@ func (l *Ledger) Apply(c Command) *Decision {
 		l.admitUpdate(d, c)
 	case Leave:
 		l.disconnectClient(c)
+		if l.config.FollowsScript && strings.HasPrefix(c.Why, LeftExhausted) { // the script has judged the newest version
+			l.stop(d, StoppedByScripts)
+			return d
+		}
 	case Retire:
 		l.retireClient(c)
 	case Tick:

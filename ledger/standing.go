@@ -20,7 +20,8 @@ func (l *Ledger) Stopped() string { return l.stopReason }
 // Counts returns the number of updates so far, by verdict.
 func (l *Ledger) Counts() Counts { return l.verdictCounts }
 
-// SpentSteps returns the optimiser steps of all committed updates, or 0 in a run without Bounds.Steps.
+// SpentSteps returns the optimiser steps of all committed updates, or 0 in a run without Bounds.Steps. With
+// Config.FollowsScript it returns the position of the newest version.
 func (l *Ledger) SpentSteps() uint64 {
 	if l.budget == nil {
 		return 0

@@ -194,7 +194,7 @@ func (l *Ledger) commitWindow(d *Decision, now int64) {
 	}
 	if l.budget != nil {
 		l.budget.recordCommit(l.lastCommit.Updates)
-		if l.budget.spent >= l.config.Stop.Steps {
+		if l.budget.isSpent(l.config.Stop.Steps) {
 			l.stop(d, ending.Steps)
 		}
 	}

@@ -6,6 +6,10 @@ type BudgetPosition struct {
 	Spent uint64  // optimiser steps of all clients in the model when the round was assigned
 	Span  uint64  // steps that the run takes until the round's update is in the model
 	Pace  float64 // steps that the run takes for each step of this round; at least 1
+
+	// Length is that of the script's Timeline, if the run follows one and knows its length. The other fields then count
+	// the script's steps. They are exact, and Pace may be less than 1.
+	Length uint64 `json:",omitzero"`
 }
 
 // FindMiddle returns the share of a budget that is spent in the middle of the round. The part of

@@ -58,6 +58,8 @@ type Description struct {
 	FrozenDigest string `json:",omitzero"`
 	// CanOverlap is true if the run has Local.HasAutoOverlap, and the problem follows Round.Overlap.
 	CanOverlap bool `json:",omitzero"`
+	// Timeline is that of a script that calls weir.prepare, or nil.
+	Timeline *Timeline `json:",omitzero"`
 	// WantsFinalModel is true if the problem's programs get the run's result: see Finish.
 	WantsFinalModel bool `json:"-"`
 
@@ -238,7 +240,7 @@ func (d *Description) Check() error {
 	if n := len(d.Optimum); n > 0 && n != d.Dim {
 		return fmt.Errorf("the optimum has %d elements: must have %d, one per parameter", n, d.Dim)
 	}
-	return nil
+	return d.Timeline.Check()
 }
 
 // SavedAs returns a tensor's names in the model file. There is at least one.
@@ -319,6 +321,9 @@ func (d *Description) Difference(run *Description) string {
 	if len(d.Tensors) != len(run.Tensors) || d.Dim != run.Dim {
 		return fmt.Sprintf("the local model has %d parameters in %d tensors, but the run's has %d in %d", d.Dim, len(d.Tensors),
 			run.Dim, len(run.Tensors))
+	}
+	if why := d.Timeline.describeDifference(run.Timeline); why != "" {
+		return why
 	}
 	private := d.Private && run.Private
 	for i := range min(len(d.Samples), len(run.Samples)) {

@@ -21,6 +21,8 @@ type Validation struct {
 	Client  int
 	Version uint64 // version of the model to evaluate
 	State   []byte // client state returned by the previous round, as in Round
+	// Position is that of the version on the script's Timeline, or 0.
+	Position uint64
 }
 
 // Personal is a ByClient with personalisation: evaluation needs the client's state, which holds

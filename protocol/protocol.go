@@ -207,6 +207,7 @@ type Sync struct {
 type Task struct {
 	Describe bool   `json:",omitzero"` // send the run's problem, then the initial model
 	Evaluate uint64 `json:",omitzero"` // 1 + the version to evaluate; 0 for none
+	Position uint64 `json:",omitzero"` // of that version on a script's timeline
 }
 
 // Result is a worker's response to a Task. The description of a problem is followed by the initial

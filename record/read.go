@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 
 	"weir/problem"
 )
@@ -113,7 +114,26 @@ func readRows[R any](from io.Reader, columns []column, maxRows int, each func(R)
 				return fmt.Errorf("line %d: column %s: %q is not %s", line, header[i], cell, want)
 			}
 		}
+		if update, isUpdate := any(&row).(*UpdateRow); isUpdate {
+			update.Reported = parseRoundMetrics(header, cells)
+		}
 		each(row)
 	}
 	return nil
+}
+
+// parseRoundMetrics returns the metrics that a trainer has reported with an update, or nil.
+func parseRoundMetrics(header, cells []string) *problem.Metrics {
+	var metrics problem.Metrics
+	for i, cell := range cells {
+		if name, isMetric := strings.CutPrefix(header[i], roundMetricPrefix); isMetric {
+			if value, err := strconv.ParseFloat(cell, 64); err == nil {
+				metrics = append(metrics, problem.Metric{Name: name, Value: value})
+			}
+		}
+	}
+	if metrics == nil {
+		return nil
+	}
+	return &metrics
 }

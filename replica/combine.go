@@ -27,6 +27,9 @@ type Combining struct {
 // only the fields that the log also stores, so that a program gets the same input in a simulation
 // and on a cluster.
 func (r *Run[T]) Reported(c *ledger.Command, d *ledger.Decision, from *problem.Report) {
+	if d.Verdict.Decoded() && r.config.Problem.IsPrepared() {
+		scriptTimeline[T]{r}.recordRound(c, from)
+	}
 	if d.Verdict.Decoded() && r.config.Selection.UsesProgram() {
 		r.Selecting.recordMetrics(c.Client, r.config.Clients.Capacity(), from.Metrics)
 	}

@@ -91,6 +91,9 @@ func doResultsDiffer(results []problem.Own, metric string) bool {
 func (r *Run[T]) judgeCoverage(version uint64) evaluationUse {
 	c := &r.Journal.Coverage
 	c.Missing = 0
+	if r.config.Problem.IsPrepared() { // all clients have all data
+		return decidesAll
+	}
 	if r.evaluatesOwnData() || c.Pending != nil {
 		c.countMissing(r.listEvaluators(version))
 	}

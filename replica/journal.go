@@ -11,6 +11,7 @@ import (
 	"weir/internal/classify"
 	"weir/internal/finding"
 	"weir/internal/semantics"
+	"weir/internal/timeline"
 	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
@@ -86,6 +87,7 @@ type Journal struct {
 	Speeds    Speeds
 	Plans     RoundPlans
 	Transfers Transfers
+	Timeline  timeline.Planner // empty without problem.prepared
 
 	Watch        Watch
 	learningRate *float64 // see Spending; it is only shown, and so not stored

@@ -17,6 +17,8 @@ type RoundPlan struct {
 	// Overlap is the number of the next round's steps that the client takes after this round.
 	Overlap int
 	Budget  problem.BudgetPosition
+	// Assigned is the time of the assignment, in a run that follows a script's timeline.
+	Assigned int64
 }
 
 // RoundPlans holds each client's newest plan. A plan is made once, when its round is assigned, so every
@@ -32,9 +34,13 @@ func (p RoundPlans) Find(client uint32, seq uint64) (RoundPlan, bool) {
 	return p[client], true
 }
 
-// PlanRounds plans the rounds that a decision has assigned.
-func (r *Run[T]) PlanRounds(assigned []ledger.Assignment) {
-	j := r.Journal
+// PlanRounds plans the rounds that a decision has assigned. It may take some of them out of the decision.
+func (r *Run[T]) PlanRounds(d *ledger.Decision) {
+	if r.config.Problem.IsPrepared() && r.Problem != nil {
+		scriptTimeline[T]{r}.planRounds(d)
+		return
+	}
+	j, assigned := r.Journal, d.Assign
 	if len(assigned) == 0 || !r.config.PlansRounds() && !(r.hasMeasuredSpeed(assigned[0].Client) && r.config.Stop.Steps > 0) {
 		return
 	}

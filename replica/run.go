@@ -96,6 +96,8 @@ func (r *Run[T]) Evaluates(c *ledger.Commit) bool {
 	switch {
 	case c == nil || last == nil:
 		return true
+	case r.config.Problem.IsPrepared():
+		return scriptTimeline[T]{r}.isAtBoundary()
 	case every.Versions > 0:
 		return c.Version%uint64(every.Versions) == 0
 	}
@@ -159,7 +161,8 @@ func (r *Run[T]) Validated(version uint64, all []problem.Own) error {
 	if r.tracksCoverage() {
 		r.Journal.Coverage.Pending = all
 	}
-	if !r.evaluatesOwnData() && r.config.Clients.Maximum == 0 && semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
+	if !r.evaluatesOwnData() && r.config.Clients.Maximum == 0 && !r.config.Problem.IsPrepared() &&
+		semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
 		r.Journal.Absences.countEvaluation(len(all))
 	}
 	return r.Journal.recordClientMetrics(version, all, r.Problem)
@@ -204,6 +207,9 @@ func (r *Run[T]) KeepsVersion(version uint64) bool {
 // Best returns the best version so far by the metric checkpoint.best, or false if there is none.
 func (r *Run[T]) Best() (record.Kept, bool) {
 	name := r.config.Checkpoint.Best
+	if r.config.Problem.IsPrepared() {
+		name = r.earlyStoppingMetric()
+	}
 	series := r.Journal.Metrics[name]
 	if name == "" || series == nil || series.LastPartial > 0 && math.IsNaN(series.Best) {
 		return record.Kept{}, false
@@ -213,7 +219,11 @@ func (r *Run[T]) Best() (record.Kept, bool) {
 
 // Done returns the run's progress as a fraction from 0 to 1.
 func (r *Run[T]) Done(now int64) float64 {
-	return max(Done(&r.config.Stop, r.Ledger.Version(), now), WorkDone(&r.config, r.Ledger.Counts().Committed, r.Ledger.SpentSteps()))
+	done := max(Done(&r.config.Stop, r.Ledger.Version(), now), WorkDone(&r.config, r.Ledger.Counts().Committed, r.Ledger.SpentSteps()))
+	if s := r.Spending(); s.Budget > 0 {
+		done = max(done, min(1, float64(s.Steps)/float64(s.Budget)))
+	}
+	return done
 }
 
 // WorkDone returns a run's progress towards stop.rounds or stop.steps, given its committed updates and their steps.

@@ -1,6 +1,6 @@
 package replica
 
-// Spending is the progress of a run with stop.steps, in the terms of a training script. It is zero in other runs.
+// Spending is the progress of a run with stop.steps or a script's timeline, in the terms of a training script. It is zero in other runs.
 type Spending struct {
 	Steps, Budget uint64
 	Samples       uint64   // that the committed updates have processed
@@ -9,8 +9,14 @@ type Spending struct {
 
 // Spending returns how much of its step budget the run has spent.
 func (r *Run[T]) Spending() Spending {
-	if r.config.Stop.Steps == 0 {
+	budget := uint64(r.config.Stop.Steps)
+	if r.Problem != nil && r.Problem.Timeline != nil {
+		if t, isKnown := (scriptTimeline[T]{r}).findTimeline(); isKnown {
+			budget = t.Steps
+		}
+	}
+	if budget == 0 {
 		return Spending{}
 	}
-	return Spending{r.Ledger.SpentSteps(), uint64(r.config.Stop.Steps), r.Journal.Samples, r.Journal.learningRate}
+	return Spending{r.Ledger.SpentSteps(), budget, r.Journal.Samples, r.Journal.learningRate}
 }

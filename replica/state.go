@@ -347,7 +347,7 @@ func (s *State[T]) recordDecision(e *Effect, c ledger.Command, d *ledger.Decisio
 			return err
 		}
 	}
-	s.PlanRounds(d.Assign) // after the version, which changes the reference speed
+	s.PlanRounds(d) // after the version, which changes the reference speed
 	s.failIfWeightsAreZero(d)
 	return nil
 }

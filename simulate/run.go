@@ -384,7 +384,7 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 			r.rounds.cancelRound(a.Client)
 		}
 	}
-	r.replica.PlanRounds(d.Assign)
+	r.replica.PlanRounds(d)
 	for _, a := range d.Assign {
 		if r.isBeyondLastRound(a) {
 			r.timeline.events.push(event{r.timeline.now, eventExhausted, a.Client})

@@ -129,6 +129,9 @@ type request struct {
 
 	Spent *uint64 `json:"spent,omitempty"` // see problem.BudgetPosition; nil without a budget
 	Pace  float64 `json:"pace,omitzero"`
+	// Span and Length are sent only to a prepared script.
+	Span   uint64 `json:"span,omitzero"`
+	Length uint64 `json:"length,omitzero"`
 
 	Overlap int `json:"overlap,omitzero"` // see problem.Round
 

@@ -111,7 +111,9 @@ func (p *pool) registerDescription(floatBits int, d *problem.Description) error 
 		p.description = d
 		return nil
 	}
-	if why := d.Difference(p.description); why != "" {
+	if why := d.Difference(p.description); why != "" && p.run.IsPrepared {
+		return newProtocolError("differs between its processes: %s", why)
+	} else if why != "" {
 		return newProtocolError("describes a different problem than its previous process: %s", why)
 	}
 	return nil

@@ -239,6 +239,8 @@ func (s *session) handshake(in *bufio.Reader) error {
 		return d.toError()
 	case d.Op != "describe":
 		return newProtocolError("sent %q, but the protocol expects describe", d.Op)
+	case s.pool.run.IsPrepared && d.Timeline == nil:
+		return newProtocolError("calls weir.join or weir.serve, so it needs a config of its own, and weir sim or weir launch. %s", prepareAdvice)
 	case s.pool.run.MustOverlap && !d.Overlaps:
 		return newProtocolError("does not support local.overlap: that needs a script that calls weir.join, with the package weir 0.3.0 or later")
 	}
@@ -275,11 +277,21 @@ func (s *session) handshake(in *bufio.Reader) error {
 	return nil
 }
 
+// prepareAdvice tells the user of a script what problem.prepared expects of it.
+const prepareAdvice = "weir run needs two lines: loader = weir.prepare(model, optimizer, loader, scheduler), and " +
+	"for epoch in loader.epochs(N). A Trainer needs weir.hf.prepare(trainer) or weir.lightning.prepare(trainer)"
+
 // startHelloTimer limits the time before hello only with problem.timeout: a program may prepare its data
 // for hours, and would begin that again after a restart.
 func (s *session) startHelloTimer() *time.Timer {
 	if timeout := s.pool.config.Timeout; timeout > 0 {
 		return s.startWatchdog(max(helloTimeout, timeout), "has not sent hello for")
+	}
+	if s.pool.run.IsPrepared { // without the call, the script would train to its end
+		after := 3 * minSlowRoundTime
+		return time.AfterFunc(after, func() {
+			s.pool.warnOnce("hello", "the script has run for %v without a call of weir.prepare, and may still be loading. %s", after, prepareAdvice)
+		})
 	}
 	return time.AfterFunc(helloTimeout, func() {
 		s.pool.warnOnce(finding.New(finding.NoHello, finding.Evidence{"duration": helloTimeout}))

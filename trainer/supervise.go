@@ -127,6 +127,8 @@ func (s *session) explainExit(exitDescription string) *Error {
 			e.What, s.killed = "had a rank that was killed (signal 9): out of memory?", true
 		case s.exitStatus != 0 && last != "":
 			e.What += ": " + last
+		case !s.helloReceived && !s.killed && s.pool.run.IsPrepared:
+			e.What += " without a call of weir.prepare. " + prepareAdvice
 		case !s.helloReceived && !s.killed:
 			e.What += " before sending hello: does it call weir.serve or weir.join?"
 		}

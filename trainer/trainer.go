@@ -50,6 +50,9 @@ type RunInfo struct {
 	// StepBudget is stop.steps, or 0.
 	StepBudget uint64 `json:"budget,omitzero"`
 
+	// IsPrepared is problem.prepared.
+	IsPrepared bool `json:"prepared,omitempty"`
+
 	// MustOverlap is set if the program has to implement local.overlap.
 	MustOverlap bool `json:"-"`
 	// MayOverlap is set with local.overlap: auto, which the program need not implement.
@@ -220,6 +223,9 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 	if p.run.StepBudget > 0 {
 		m.Spent, m.Pace = &r.Budget.Spent, max(1, r.Budget.Pace)
 	}
+	if p.run.IsPrepared {
+		m.Spent, m.Span, m.Length = &r.Budget.Spent, r.Budget.Span, r.Budget.Length
+	}
 	if p.run.LR != nil {
 		m.LR = p.run.LR(r)
 		// If the rate has underflowed, omitting the field would select the base rate.
@@ -327,7 +333,11 @@ func (p *Pool[T]) Validate(ctx context.Context, v problem.Validation, x []T) (pr
 		}
 		return m, p.Samples[v.Client], err
 	}
-	return p.requestMetrics(ctx, request{Op: "validate", Client: v.Client, Version: v.Version}, v.State, x)
+	r := request{Op: "validate", Client: v.Client, Version: v.Version}
+	if p.run.IsPrepared {
+		r.Spent = &v.Position
+	}
+	return p.requestMetrics(ctx, r, v.State, x)
 }
 
 func (p *Pool[T]) requestMetrics(ctx context.Context, r request, state []byte, x []T) (metrics problem.Metrics, samples int, err error) {

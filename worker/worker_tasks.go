@@ -298,7 +298,7 @@ func (a *taskJob[T]) prepareValidations(version uint64) []problem.Validation {
 	a.stateStore.prune(a.leaderHeartbeatAtStart.Best, min(a.leaderHeartbeatAtStart.Evaluated, version+1))
 	all := make([]problem.Validation, len(a.clients))
 	for i, c := range a.clients {
-		all[i] = problem.Validation{Client: int(c.id), Version: version, State: states[c.id]}
+		all[i] = problem.Validation{Client: int(c.id), Version: version, State: states[c.id], Position: a.result.Task.Position}
 	}
 	return all
 }

@@ -1,6 +1,4 @@
 """Fine-tunes a tiny BERT for its own epochs, at sites of unequal size, and saves it.
-
-With `api: hf` this is the recipe of docs/fine-tune-hugging-face.md.
 """
 
 from __future__ import annotations

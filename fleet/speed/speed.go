@@ -24,6 +24,7 @@ var Distributions = kind.NewTable(
 	kind.Kind[Distribution]{Name: "lognormal", Doc: "log-normal round durations: most clients are near the median, a few are far slower", Default: Default},
 	kind.Kind[Distribution]{Name: "two-class", Doc: "fast clients, and stragglers that are slower by a fixed factor", Default: TwoClass{second, 0.1, 10}},
 	kind.Kind[Distribution]{Name: "equal", Doc: "like fixed with rounds of one second, but weir up leaves a trainer its real speed", Default: Equal{}},
+	kind.Kind[Distribution]{Name: "listed", Doc: "each client's round duration is given as a multiple of one time", Default: Listed{Unit: second}},
 )
 
 // Default is a wide log-normal distribution with a median of one second.
@@ -54,6 +55,22 @@ type Equal struct{}
 
 // Draw implements Distribution.
 func (Equal) Draw(rounds []float64, seed uint64) { Fixed{second}.Draw(rounds, seed) }
+
+// Listed gives each client its own speed.
+type Listed struct {
+	Unit  kind.Duration `yaml:"unit" range:"(0,)" doc:"round duration of a client whose factor is 1"`
+	Times []float64     `yaml:"times" range:"(0,1000000]" example:"[1, 1, 2, 4]" doc:"round duration of each client, as a multiple of the unit; the list repeats if there are more clients"`
+}
+
+// Draw implements Distribution.
+func (d Listed) Draw(rounds []float64, _ uint64) {
+	for i := range rounds {
+		rounds[i] = float64(d.Unit)
+		if len(d.Times) > 0 {
+			rounds[i] *= d.Times[i%len(d.Times)]
+		}
+	}
+}
 
 // Uniform samples round durations uniformly around the median.
 type Uniform struct {

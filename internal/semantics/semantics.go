@@ -218,4 +218,6 @@ const (
 	BudgetChangesAtTheEnd Behaviour = Release080
 	// MeasuredPhases logs each round's measured upload, and the time that absence, start-up and failures took.
 	MeasuredPhases Behaviour = Release080
+	// ScriptTimelines provides problem.prepared, whose snapshots have the position of the next version.
+	ScriptTimelines Behaviour = Release080
 )

@@ -29,6 +29,9 @@ type Config struct {
 
 	Blocks bool `yaml:"blocks" method:"+" doc:"block-coordinate updates: each client owns a part of the model that no other client changes, so updates are applied in full"`
 
+	Prepared   bool    `yaml:"prepared" before:"false" doc:"script with weir.prepare: its own epochs and schedule set the length of the run, of its rounds and between its evaluations; weir run sets it"`
+	StepFactor float64 `yaml:"step_factor" before:"1" range:"[0.25,16]" doc:"multiplier of the steps that a prepared script takes on each machine: more steps take longer, and usually reach a lower loss"`
+
 	Processes   int           `yaml:"processes" range:"[0,4096]" doc:"number of parallel trainer processes; 0 is one per device, or one per core without devices"`
 	Threads     int           `yaml:"threads" range:"[0,4096]" doc:"threads per process, which may affect the last digits of a result; 0 is one, or the cores divided by processes, and at most an exported OMP_NUM_THREADS"`
 	Isolate     bool          `yaml:"isolate" doc:"process isolation: each client runs all its rounds in its own process; for scripts that call weir.join"`
@@ -41,7 +44,7 @@ type Config struct {
 func init() {
 	problem.Kinds.Add(kind.Kind[problem.Config]{
 		Name: "program", Doc: "external trainer, written in any language",
-		Default: Config{Folder: ".", DType: "float32", Retries: 3, ExitTimeout: kind.Duration(trainer.DefaultExitTimeout)},
+		Default: Config{Folder: ".", DType: "float32", StepFactor: 1, Retries: 3, ExitTimeout: kind.Duration(trainer.DefaultExitTimeout)},
 		Uses:    slices.Concat(problem.StepKeys, []string{"local.overlap"}),
 	})
 }
@@ -100,13 +103,25 @@ func trainerEnv() []string {
 	return []string{"WEIR_BINARY=" + self}
 }
 
+// configurePreparedScript makes all of a script's processes begin alike, so that they split and label their data alike.
+// On a cluster the scripts share all of their machine's cores, as the script alone has them.
+func configurePreparedScript(t *trainer.Config, c *Config, r *problem.Run) {
+	t.Env = append(t.Env, fmt.Sprint("WEIR_SHARED_SEED=", r.Seed))
+	if os.Getenv("PYTHONHASHSEED") == "" {
+		t.Env = append(t.Env, "PYTHONHASHSEED=0")
+	}
+	if r.Cluster && c.Threads == 0 {
+		t.Threads = max(1, runtime.GOMAXPROCS(0)/max(1, len(r.Hosted)))
+	}
+}
+
 func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run) (any, error) {
 	run := buildTrainerRunInfo(r)
 	if run.OwnData, run.MustValidate = r.OwnData, r.MustValidate; r.OwnData {
 		run.Hosted = r.Hosted
 	}
 	run.Args, run.MustOverlap = json.PreserveFloats(c.Args), r.Local.Overlap > 0
-	run.MayOverlap = r.Local.HasAutoOverlap
+	run.MayOverlap, run.IsPrepared = r.Local.HasAutoOverlap, c.Prepared
 	run.PrivateSGD, run.ChangedLocalKeys, run.NeedsESS = r.PrivateSGD, r.ChangedLocalKeys, r.NeedsESS
 	run.IsUnlimited, run.StepBudget = r.IsUnlimited, r.StepBudget
 	run.DecidingMetrics = strings.Fields(r.Best + " " + r.Target)
@@ -128,6 +143,9 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 	}
 	if trainerConfig.Threads == 0 && c.Processes == 0 && len(c.Devices) == 0 {
 		trainerConfig.Threads = 1 // results may depend on the thread count, so it must be equal in simulations and on all machines
+	}
+	if c.Prepared {
+		configurePreparedScript(&trainerConfig, c, r)
 	}
 	trainerConfig.Command = slices.Concat(r.Wrap, trainerConfig.Command)
 	if r.Devices != nil {

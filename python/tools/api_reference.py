@@ -17,7 +17,7 @@ PAGE = PACKAGE.parents[1] / "docs" / "python-api.md"
 # Public modules that `import weir` does not load. All their public definitions are documented.
 SUBMODULES = ("hf", "jax", "lightning", "testing")
 # Users get instances of these classes from weir, so their constructors are left out.
-CREATED_BY_WEIR = ("Joined", "Updates")
+CREATED_BY_WEIR = ("Joined", "Loader", "Updates")
 MAX_SIGNATURE_COLUMNS = 100
 
 INTRODUCTION = """\

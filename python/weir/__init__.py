@@ -7,16 +7,19 @@ Subclass `Trainer`, end the program with `weir.serve(MyTrainer)`, and name it in
 `weir sim` and `weir up` then start it. `weir.simulate(MyTrainer, "config.yaml")` runs the same
 trainer in this process, under a debugger or in a notebook.
 
-An existing training script can join a run with `weir.join()` and keep its own training loop.
+An existing script needs `weir.prepare` and `weir run`. For sites with their own data, it can join a
+run with `weir.join()`.
 """
 
 import sys as _sys
 import typing as _typing
 
 from weir import _moved
+from weir._prepared.startup import seed_script as _seed_script
 from weir.cycle import Cycle
 from weir.joined import Joined, join
 from weir.partition import split
+from weir.prepared import Loader, prepare
 from weir.private import train_private
 from weir.record import Record, read
 from weir.rules import Updates
@@ -34,6 +37,7 @@ __all__ = [
     "Clients",
     "Cycle",
     "Joined",
+    "Loader",
     "Record",
     "Report",
     "Round",
@@ -43,6 +47,7 @@ __all__ = [
     "Updates",
     "batches",
     "join",
+    "prepare",
     "read",
     "serve",
     "simulate",
@@ -50,6 +55,7 @@ __all__ = [
     "train_private",
 ]
 
+_seed_script()
 _sys.meta_path.append(_moved.MovedModules())
 if not _typing.TYPE_CHECKING:  # a type checker would accept every misspelt name
     __getattr__ = _moved.import_attribute

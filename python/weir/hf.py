@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
 
@@ -12,7 +12,10 @@ import torch
 import transformers
 from transformers.trainer_pt_utils import find_batch_size
 
+from weir._prepared import hf as prepared
+from weir._prepared.site import AloneRecord, Site
 from weir._protocol import semantics
+from weir._protocol.launch import is_in_run
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script import validation, validation040
 from weir._script.callbacks import add_default_evaluation, choose_validation, should_finish
@@ -21,6 +24,33 @@ from weir._script.shared_files import claim_folder
 from weir._torch.parallel import DEEPSPEED, SUPPORTED
 from weir.cycle import Cycle
 from weir.joined import Joined, size
+
+
+def prepare(trainer: transformers.Trainer, *, keep: Sequence[Any] = ()) -> transformers.Trainer:
+    """Prepares a trainer for `weir run`. Without that command, the script trains as before.
+
+    The trainer keeps its own length and schedule. It evaluates and saves the global model, so early
+    stopping and `load_best_model_at_end` work. Each machine has a folder for its checkpoints.
+
+    Args:
+        trainer: The trainer, before `train`.
+        keep: Dicts and objects that survive a restart, besides the trainer's own state.
+
+    Returns:
+        The same trainer.
+
+    """
+    if not is_in_run():
+        if (record := AloneRecord()).is_wanted:
+            trainer.add_callback(prepared.AloneCallback(record))
+        return trainer
+    site = Site()
+    prepared.require_known_trainer(trainer)
+    metrics = _declare_main_metric(trainer.args, trainer.eval_dataset)
+    trainer.callback_handler.callbacks.insert(
+        0, prepared.TimelineCallback(site, trainer, keep, metrics)
+    )
+    return trainer
 
 
 class Callback(transformers.TrainerCallback):

@@ -96,7 +96,7 @@ class Joined:
         self._rounds: Rounds | None = None  # until the script attaches its model
         self._has_open_metrics = False
         self._exportable: Any = None
-        message = read_welcome() if wire is None else wire.receive()[0]
+        message = read_welcome() if wire is None else self._connection.receive()[0]
         if message["op"] == "stop":
             ending.is_over = True
             sys.exit()

@@ -6,14 +6,17 @@ import importlib
 import importlib.util
 import math
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import Any
 
 import torch
 
+from weir._prepared import lightning as prepared
+from weir._prepared.site import AloneRecord, Site
 from weir._protocol import semantics
+from weir._protocol.launch import is_in_run
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script import validation, validation040
 from weir._script.callbacks import add_default_evaluation, choose_validation, should_finish
@@ -40,6 +43,28 @@ def _choose_package() -> str:
 
 
 _LightningCallback: Any = importlib.import_module(_choose_package()).Callback
+
+
+def prepare(trainer: Any, *, keep: Sequence[Any] = ()) -> Any:
+    """Prepares a trainer for `weir run`. Without that command, the script trains as before.
+
+    The trainer keeps its own length and schedule. It validates and saves the global model, so
+    `EarlyStopping` and `ModelCheckpoint` work. Each machine has a folder for its checkpoints.
+
+    Args:
+        trainer: The `lightning.Trainer`, before `fit`.
+        keep: Dicts and objects that survive a restart, besides the callbacks' states.
+
+    Returns:
+        The same trainer.
+
+    """
+    base = import_lightning(trainer, "callbacks").Callback
+    if is_in_run():
+        trainer.callbacks.insert(0, _add_base(prepared.TimelineHooks, base)(Site(), trainer, keep))
+    elif (record := AloneRecord()).is_wanted:
+        trainer.callbacks.insert(0, _add_base(prepared.AloneHooks, base)(record))
+    return trainer
 
 
 class Callback(_LightningCallback):

@@ -52,7 +52,7 @@ const redrawInterval = 100 * time.Millisecond
 func NewProgress(out io.Writer, cfg config.Config, quiet bool) *Progress {
 	p := &Progress{out: out, errOut: out, lastPrintTime: time.Now(), runName: cfg.Name}
 	p.newest.Row.TrainLoss = math.NaN()
-	p.isUnlimited = cfg.Stop.Versions == 0 && cfg.Stop.Rounds == 0 && cfg.Stop.Steps == 0 && cfg.Stop.Time == 0
+	p.isUnlimited = cfg.Stop.Versions == 0 && cfg.Stop.Rounds == 0 && cfg.Stop.Steps == 0 && cfg.Stop.Time == 0 && !cfg.Problem.IsPrepared()
 	if quiet {
 		p.out = nil
 	}

@@ -71,7 +71,12 @@ type Spec struct {
 	Machines   []Machine `json:",omitempty"` // over ssh, of the first workers and of the nodes
 	FirstPort  int       `json:",omitzero"`  // of each node; 0 keeps the default ports
 	HasOwnData bool      `json:",omitzero"`  // the clients cannot change their machines
+	// MaxClients is positive if each slot of a machine is a client of a prepared script. It is then clients.maximum.
+	MaxClients int `json:",omitzero"`
 }
+
+// HasClientPerSlot reports whether clients come and go with their machines.
+func (s Spec) HasClientPerSlot() bool { return s.MaxClients > 0 }
 
 // SpecFormat is the version of the folder. Release 0.5.0 wrote version 1 without a number. Such a launch
 // may run that release's weir, so it must depend on no later step. Up to version 2, Spec.Project also

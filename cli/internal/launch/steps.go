@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,12 +24,24 @@ import (
 // WriteResults archives the results in the folder of a node or a worker, without its raft log or
 // pending updates. With projectDir, it adds the files that the trainer has written there.
 func WriteResults(w io.Writer, id, dir, projectDir string, isPrivate bool) error {
+	return writeResults(w, id, dir, projectDir, isPrivate, ".kept/")
+}
+
+// WriteResultsWithoutFiles is WriteResults for a worker whose scripts have written the same files as another's.
+func WriteResultsWithoutFiles(w io.Writer, id, dir string) error {
+	return writeResults(w, id, dir, "", false, ".kept/", ".files/")
+}
+
+// writeResults leaves out the trainers' folders with the given suffixes.
+func writeResults(w io.Writer, id, dir, projectDir string, isPrivate bool, leftOut ...string) error {
 	files, folders := map[string]string{}, []string{"run", "interim", record.ExportFolder}
 	var err error
 	if !isPrivate {
 		folders = append(folders, "clients", "models")
 		err = addTree(files, path.Join(savedFilesFolder, id, "trainers"), filepath.Join(dir, "trainers"),
-			func(name string, _ fs.FileInfo) bool { return !strings.Contains(name, ".kept/") })
+			func(name string, _ fs.FileInfo) bool {
+				return !slices.ContainsFunc(leftOut, func(suffix string) bool { return strings.Contains(name, suffix) })
+			})
 	}
 	if projectDir != "" {
 		err = errors.Join(err, addSavedFiles(files, id, projectDir, isPrivate))

@@ -43,6 +43,7 @@ class Connection:
         self.memory = memory
         self._cancel_flags: list[Any] = []
         self._step_counts: list[Any] = []
+        self._takes_notices = False
         loaded = [name for name in ("numpy", "torch", "jax") if name in sys.modules]
         self._send(
             op="hello",
@@ -62,7 +63,9 @@ class Connection:
 
     def receive(self) -> tuple[dict[str, Any], bytearray]:
         """Returns weir's next message and the state that follows it; empty without a socket."""
-        return ({}, bytearray()) if self.wire is None else self.wire.receive()
+        message, state = ({}, bytearray()) if self.wire is None else self.wire.receive()
+        self._takes_notices |= bool(message.get("notices"))
+        return message, state
 
     def map_memory(self, message: dict[str, Any], layout: Layout) -> list[NDArray[Any]]:
         """Returns the vector in each slot of the shared memory.
@@ -152,6 +155,11 @@ class Connection:
                 f'"samples":{int(report.samples)},"steps":{int(report.steps)},"state":{len(state)}}}',
                 state,
             )
+
+    def send_findings(self) -> None:
+        """Passes on warnings at once, where no reply can be expected."""
+        if self._takes_notices and (findings := take_findings()):
+            self._send(op="notice", findings=findings)
 
     def send_evaluation(self, slot: int, metrics: Metrics) -> None:
         """Answers `evaluate`.

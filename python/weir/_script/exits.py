@@ -5,7 +5,7 @@ from __future__ import annotations
 import atexit
 import sys
 from types import TracebackType
-from typing import TYPE_CHECKING
+from typing import Any
 
 from weir._protocol import semantics
 from weir._protocol.connection import Connection, explain_error
@@ -15,9 +15,6 @@ from weir._script.ending import Ending, ExitStatus
 from weir._script.job import Job
 from weir._torch.ranks import is_communication_error
 
-if TYPE_CHECKING:  # it imports torch
-    from weir._script.rounds import Rounds
-
 
 class ExitHandler:
     """The process's handlers of its exit and of uncaught exceptions."""
@@ -26,12 +23,12 @@ class ExitHandler:
         self._connection, self._job, self._ending = connection, job, ending
         self._exit_status = ExitStatus()
         self._has_failed = self._is_unlimited = False
-        self._rounds: Rounds | None = None
+        self._rounds: Any = None  # a `Rounds`, or a prepared script's `Timeline`
         self._rules = semantics.NEWEST
         sys.excepthook = self._report_exception
         atexit.register(self._end_script)
 
-    def watch_rounds(self, rounds: Rounds, rules: int, *, is_unlimited: bool) -> None:
+    def watch_rounds(self, rounds: Any, rules: int, *, is_unlimited: bool) -> None:
         """Lets an exit end the client's part, once the script has attached its model.
 
         Args:

@@ -28,11 +28,14 @@ class Requests:
         """The model's tensors in `slot`."""
         return self._slots[self.slot]
 
-    def wait_for_round(self, *, declines: bool) -> tuple[dict[str, Any], bytearray] | None:
+    def wait_for_round(
+        self, *, declines: bool, validates: bool = False
+    ) -> tuple[dict[str, Any], bytearray] | None:
         """Returns the next `work` message with its state, or None when the run has finished.
 
         Args:
             declines: Whether the client has no steps left, and so takes no round.
+            validates: Whether the caller also gets `validate`, and answers it later.
 
         """
         connection = self._connection
@@ -48,7 +51,9 @@ class Requests:
             message, state = self._ranks.broadcast(connection.receive())
             if message["op"] == "stop":
                 self._ending.is_over = True
-            elif message["op"] == "work" and not declines:
+            elif (message["op"] == "work" and not declines) or (
+                message["op"] == "validate" and validates
+            ):
                 self.slot = message["slot"]
                 return message, state
             else:

@@ -168,7 +168,7 @@ class Rounds:
     def _after_iteration(self) -> None:
         """Runs after each step that ends an iteration."""
         self.progress.step = self._optimizers.steps
-        self.skipped_steps.record_step()
+        self.skipped_steps.record_attempt(is_skipped=False)
         if self._ending.is_over:
             self._ending.undo_step()
         elif self._kept is None:

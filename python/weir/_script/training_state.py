@@ -95,6 +95,16 @@ class Kept:
         name = f"{_PREFIX}{round}"
         if name == self._name:  # the round was numbered anew: its starting point is still needed
             name += ".1"
+        self._write_file(name)
+        self._name = name
+        return state_codec.encode({"kept": name})
+
+    def save_again(self) -> None:
+        """Replaces the state that the next round begins with, if that has files."""
+        if self._name:
+            self._write_file(self._name)
+
+    def _write_file(self, name: str) -> None:
         path = self._path(name, self._ranks.rank)
         path.parent.mkdir(parents=True, exist_ok=True)
         partial = path.with_suffix(f".{os.getpid()}.partial")
@@ -108,8 +118,6 @@ class Kept:
             partial.unlink(missing_ok=True)
         _sync_folders(path.parent, self._folder)
         self._ranks.gather(None)  # a barrier: all files are complete
-        self._name = name
-        return state_codec.encode({"kept": name})
 
     def invalidate(self) -> None:
         """Notes that the objects have progressed in a round that does not count."""
@@ -134,12 +142,13 @@ class Kept:
             self._load(_SAVED_INITIAL)
         self._name = _INITIAL
 
-    def restore(self, client_state: bytearray, retain: list[str]) -> bool:
+    def restore(self, client_state: bytearray, retain: list[str] | None) -> bool:
         """Gives the objects the state that a round begins with, and removes outdated states.
 
         Args:
             client_state: The state that came with `work`.
-            retain: Client states, in hexadecimal, to which weir's checkpoint may return.
+            retain: Client states, in hexadecimal, to which weir's checkpoint may return. With None
+                they are unknown, and nothing is removed.
 
         Returns:
             Whether the objects' state was replaced: in a new process, or after a round that did not
@@ -149,7 +158,8 @@ class Kept:
         name = _read_name(client_state)
         is_loaded = name != self._name and self._load(name)
         self._name = name
-        self._remove_all_but(name, {_read_name(bytearray.fromhex(s)) for s in retain})
+        if retain is not None:
+            self._remove_all_but(name, {_read_name(bytearray.fromhex(s)) for s in retain})
         if name != _INITIAL:
             # Once a round has counted, only `weir check` returns to the beginning.
             if self._initial is not None and self._initial.tell() > _MAX_INITIAL_BYTES:
@@ -159,7 +169,9 @@ class Kept:
             self._write(self._initial)
         return is_loaded
 
-    def warn_of_replaced_rates(self) -> None:
+    def warn_of_replaced_rates(
+        self, advice: str = "Undo it and resume with another local.lr"
+    ) -> None:
         """Warns if `restore` has undone an edited learning rate.
 
         Call it after placing the schedulers of `follow_budget`, which set the script's rates.
@@ -169,8 +181,7 @@ class Kept:
             warn(
                 "rate_restored",
                 "learning rate: the script sets another one than before, but keep has restored the "
-                "old one in the optimiser, so the edit may not apply. Undo it and resume with "
-                "another local.lr",
+                f"old one in the optimiser, so the edit may not apply. {advice}",
             )
 
     def _path(self, name: str, rank: int) -> Path:

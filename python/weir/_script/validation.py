@@ -7,7 +7,7 @@ import importlib
 import re
 import sys
 from collections import ChainMap
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
@@ -129,6 +129,20 @@ def name_metric(name: str) -> str:
     return re.sub(r"[^A-Za-z0-9_]", "_", name)[:64]
 
 
+def select_model_metrics(measured: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns those metrics of a `transformers.Trainer` that describe the model, without `eval_`.
+
+    Args:
+        measured: The result of its evaluation.
+
+    """
+    return {
+        name.removeprefix("eval_"): value
+        for name, value in measured.items()
+        if not _COST_METRIC.search(name) and name not in _PROGRESS_COUNTERS
+    }
+
+
 def _list_scalars(owner: Any) -> dict[str, Any]:
     return {name: x for name, x in vars(owner).items() if isinstance(x, int | float | None)}
 
@@ -216,10 +230,10 @@ def validate_lightning(
         replace_attributes(trainer._accelerator_connector, use_distributed_sampler=False),
     ):
         loop.run()
-    return _name_columns(logged), sum(batch_sizes)
+    return name_columns(logged), sum(batch_sizes)
 
 
-def _name_columns(logged: dict[str, Any]) -> dict[str, Any]:
+def name_columns(logged: dict[str, Any]) -> dict[str, Any]:
     """Drops the copies that Lightning makes of a value that is logged both by step and by epoch."""
     forks = {name: re.sub(r"_(step|epoch)(?=/dataloader_idx_\d+$|$)", "", name) for name in logged}
     return {

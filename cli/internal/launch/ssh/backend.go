@@ -60,7 +60,11 @@ func (l layout) listHostProcesses() (all []Process) {
 	}
 	for i, m := range slices.Concat(l.Machines, l.AddedMachines) {
 		needs := l.Needs
-		needs.Processes = m.Slots
+		if !l.HasClientPerSlot() {
+			needs.Processes = m.Slots
+		} else if m.Slots > 1 && needs.GPUs == 0 {
+			needs.GPUs, needs.AssignsDevices = m.Slots, true
+		}
 		all = append(all, Process{workerRole, l.Plan.NameWorker(i), m.Destination, slices.Concat(flags, needs.BuildWorkerFlags(nil))})
 	}
 	return all
@@ -255,7 +259,24 @@ func (s *backend) ControlRun(ctx context.Context, command ...string) error {
 }
 
 // Fetch implements launch.Backend. The record of one node is enough.
-func (s *backend) Fetch(ctx context.Context, dir string, _ launch.Stage) error {
+func (s *backend) Fetch(ctx context.Context, dir string, stage launch.Stage) error {
+	if !s.HasClientPerSlot() || stage != launch.Finished {
+		return s.fetchProcesses(ctx, dir, "")
+	}
+	delivery, isFound := s.ChooseDelivery(ctx, s)
+	err := s.fetchProcesses(ctx, dir, delivery.Worker)
+	if !isFound {
+		return err
+	}
+	if !delivery.IsComplete {
+		fmt.Fprintf(s.term.Err, "weir: warning: no script has seen all validations with its variables intact, so a best checkpoint in %s/ "+
+			"may be only the best since a restart: the run's own is models/best.safetensors\n", launch.OutputFolder)
+	}
+	return cmp.Or(delivery.GatherOutput(dir), err)
+}
+
+// fetchProcesses fetches the results of all processes. If onlyWriter names a worker, the others' scripts send no files.
+func (s *backend) fetchProcesses(ctx context.Context, dir, onlyWriter string) error {
 	h := s.newHosts(s.layout)
 	return launch.WrapMissing(h.visitMachines(s.listHostProcesses(), io.Discard, func(machine string, own []Process, _ io.Writer) error {
 		var there strings.Builder
@@ -268,7 +289,9 @@ func (s *backend) Fetch(ctx context.Context, dir string, _ launch.Stage) error {
 		}
 		for _, p := range own {
 			command := fmt.Sprintf("./weir launch step results %s %s/%[1]s --private", p.ID, launch.StateFolder)
-			if p.Role == workerRole {
+			if p.Role == workerRole && onlyWriter != "" && p.ID != onlyWriter {
+				command += "=false --without-files"
+			} else if p.Role == workerRole {
 				command += fmt.Sprintf("=%t --project=%s", s.IsPrivate, launch.ProjectFolder)
 			}
 			if err == nil {
@@ -313,7 +336,7 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 	save := func(l *launch.Launch) error { return cmp.Or(l.Save(), layout{l}.writeCluster(), l.ReopenResults()) }
 	var installed []string
 	err = h.changeWorkers(ctx, in, workerChange{
-		next: s.newHosts(layout{resized}).Processes, moves: moves, isForced: r.IsForced,
+		next: s.newHosts(layout{resized}).Processes, moves: moves, isForced: r.IsForced, keepsOthers: s.HasClientPerSlot(),
 		install: func(ctx context.Context, machine string) error {
 			if h.runRemotely(ctx, machine, nil, nil, "[ ! -e "+h.Dir+" ]") == nil { // machines may share their home folder
 				installed = append(installed, machine)
@@ -334,7 +357,10 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 	if err != nil {
 		return err
 	}
-	*s.Launch = *resized
+	before := s.Plan.Workers
+	if *s.Launch = *resized; s.HasClientPerSlot() {
+		s.retireClients(ctx, before)
+	}
 	return s.replaceLostNodes(ctx)
 }
 
@@ -374,6 +400,10 @@ func (s *backend) planMachines(r launch.Resize) (*launch.Launch, []launch.Move, 
 			return nil, nil, console.Usagef("--workers %d: the launch has %s: name another with --add", r.Workers,
 				words.Count(len(names)-1, "machine"))
 		}
+	}
+	if s.HasClientPerSlot() {
+		resized, err := planSlots(&grown, names[:cmp.Or(r.Workers, len(names))])
+		return resized, nil, err
 	}
 	return grown.PlanResize(names[:cmp.Or(r.Workers, len(names))])
 }

@@ -142,6 +142,8 @@ type workerChange struct {
 	next     []Process // all processes afterwards
 	moves    []launch.Move
 	isForced bool
+	// keepsOthers stops only the workers that are removed. No client moves then.
+	keepsOthers bool
 	// install gives a new machine weir and the run's own project.
 	install func(ctx context.Context, machine string) error
 	// save and restore write this machine's files for the new workers, and for the old ones.
@@ -193,7 +195,11 @@ func (h *Hosts) changeWorkers(ctx context.Context, in inspection, c workerChange
 		}
 	}
 	var movesBack []launch.Move
-	if err = h.moveClients(ctx, both, moves); err == nil {
+	stopped := both
+	if c.keepsOthers { // a restart would cost their scripts their variables
+		stopped = slices.DeleteFunc(slices.Clone(old), func(p Process) bool { return slices.Contains(listIDs(next), p.ID) })
+	}
+	if err = h.moveClients(ctx, stopped, moves); err == nil {
 		movesBack = launch.ReverseMoves(moves)
 		err = h.restartWorkers(ctx, next, next, c.save)
 	}

@@ -1,0 +1,136 @@
+// Package alone runs a prepared script without weir, and compares it with a run: weir run --compare.
+package alone
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/internal/json"
+	"weir/problem"
+	"weir/record"
+)
+
+// LogFile is the output of the script alone, in the run's folder.
+const LogFile = "alone.log"
+
+// Outcome is what a script has come to, alone or in a run.
+type Outcome struct {
+	Name            string
+	TotalSeconds    float64 // from the command to its results; 0 if that was not measured
+	TrainingSeconds float64
+	Evaluations     []map[string]float64
+	log             string // the path of the script's output; empty if the script has not run
+}
+
+// Runner runs a script with the given variables, and returns the file whose path it has put into the variable resultFile.
+type Runner func(env []string, resultFile string, output io.Writer) ([]byte, error)
+
+// Run runs a script alone. It has the seeds of the run in dir, so that it splits its data alike.
+func Run(dir string, seed uint64, run Runner) (Outcome, error) {
+	o := Outcome{log: filepath.Join(dir, LogFile)}
+	output, err := os.Create(o.log)
+	if err != nil {
+		return o, err
+	}
+	began := time.Now()
+	text, err := run([]string{fmt.Sprint("WEIR_SHARED_SEED=", seed), "PYTHONHASHSEED=0", "PYTHONUNBUFFERED=1"}, "WEIR_ALONE_FILE", output)
+	o.TotalSeconds = time.Since(began).Seconds()
+	var result struct {
+		Seconds     float64              `json:"seconds"`
+		Evaluations []map[string]float64 `json:"evaluations"`
+	}
+	if err = errors.Join(err, output.Close()); err == nil {
+		err = json.Unmarshal(text, &result)
+	}
+	if err != nil {
+		return o, fmt.Errorf("the script alone has failed: %w; its output is in %s", err, o.log)
+	}
+	o.TrainingSeconds, o.Evaluations = result.Seconds, result.Evaluations
+	return o, nil
+}
+
+// NewOutcome returns the outcome of a run, without its total time. log is the output of one of its scripts.
+func NewOutcome(l *record.Loaded, name, log string) Outcome {
+	o := Outcome{Name: name, TrainingSeconds: l.Summary.VirtualSeconds, log: log}
+	for _, row := range l.Evaluated {
+		metrics := map[string]float64{}
+		for _, m := range row.Metrics {
+			metrics[m.Name] = m.Value
+		}
+		o.Evaluations = append(o.Evaluations, metrics)
+	}
+	return o
+}
+
+// Machine is a client of a run, with its median time for a step.
+type Machine struct {
+	Client      int
+	StepSeconds float64
+}
+
+// FindFastest returns the fastest of the clients that stayed until the end of a run.
+func FindFastest(l *record.Loaded) (fastest Machine, isKnown bool) {
+	times := map[int][]float64{}
+	for _, u := range l.Updates {
+		if seconds, isReported := readMetric(u, problem.StepSecondsMetric); isReported {
+			times[u.Client] = append(times[u.Client], seconds)
+		}
+	}
+	fastest.StepSeconds = math.Inf(1)
+	for _, client := range slices.Sorted(maps.Keys(times)) {
+		own := times[client]
+		own = own[min(1, len(own)-1):] // the first step of a process is slow
+		if seconds := findMedian(own); seconds < fastest.StepSeconds && !slices.Contains(l.Summary.DepartedClients, client) {
+			fastest, isKnown = Machine{client, seconds}, true
+		}
+	}
+	return fastest, isKnown
+}
+
+// EstimateValidation returns the seconds that client 0 has spent at all boundaries. The last one, which no round
+// reports, counts like the others.
+func EstimateValidation(l *record.Loaded) (seconds float64) {
+	count := 0.0
+	for _, u := range l.Updates {
+		if took, isReported := readMetric(u, problem.ValidationSecondsMetric); isReported && u.Client == 0 {
+			seconds, count = seconds+took, count+1
+		}
+	}
+	return seconds / max(1, count) * (count + 1)
+}
+
+func readMetric(u record.UpdateRow, name string) (float64, bool) {
+	if u.Reported == nil {
+		return 0, false
+	}
+	return u.Reported.Get(name)
+}
+
+func findMedian(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+
+// readLastLines returns the end of a script's output, without weir's own warnings and without progress bars.
+func readLastLines(path string, count int) (lines []string) {
+	const maxBytes = 16 << 10
+	file, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer file.Close()                      //nolint:errcheck // it was only read
+	_, _ = file.Seek(-maxBytes, io.SeekEnd) // a shorter file is read from its start
+	text, _ := io.ReadAll(io.LimitReader(file, maxBytes))
+	for line := range strings.Lines(string(text)) {
+		line = strings.TrimSpace(line)
+		if line = line[strings.LastIndex(line, "\r")+1:]; line != "" && !strings.HasPrefix(line, "warning: ") {
+			lines = append(lines, line)
+		}
+	}
+	return lines[max(0, len(lines)-count):]
+}

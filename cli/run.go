@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"weir/cli/console"
+	"weir/internal/json"
+)
+
+type runCmd struct {
+	Command []string `arg:"" passthrough:"partial" help:"The command that starts the script, after --, such as python train.py --lr 3e-4."`
+
+	Hosts     []string  `xor:"where" placeholder:"A,B" help:"The machines, as ssh destinations or aliases."`
+	Hostfile  string    `xor:"where" placeholder:"F" help:"A file with the machines, as for MPI or DeepSpeed. slots=N runs the script on N GPUs of a machine."`
+	Simulate  []float64 `xor:"where" placeholder:"1,1,2" help:"Simulate machines with these times for a step, as multiples of this machine's."`
+	Bandwidth string    `placeholder:"RATE" help:"The bandwidth of each simulated machine, such as 100Mbit (default: unlimited)."`
+	Compare   bool      `help:"Also run the script alone on the fastest machine, and compare times and metrics."`
+	Out       string    `placeholder:"DIR" help:"Folder for the results (default: runs/SCRIPT-N, with the next free N)."`
+	Set       []string  `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key, such as problem.step_factor=1.4. May be repeated."`
+	GPUs      int       `name:"gpus" placeholder:"N" help:"GPUs that a machine's slots share (default: one for each slot)."`
+	Port      int       `placeholder:"N" help:"The first of four ports in a row for each node (default: 7001, 4222, 6222 and 8080)."`
+	shellFlags
+}
+
+func (runCmd) Help() string {
+	return `The script needs two lines, and still runs alone:
+
+  loader = weir.prepare(model, optimizer, loader, scheduler)
+  for epoch in loader.epochs(args.epochs):
+
+A transformers.Trainer needs weir.hf.prepare(trainer), and a Lightning trainer weir.lightning.prepare(trainer).
+
+The machines get a copy of the current folder. Each must accept ssh without a password, and have weir, your libraries and all
+of the data. The command makes a launch, starts it, and waits for it, so the commands of weir launch pause it or add a machine.
+
+Examples:
+
+  weir run --hosts gpu1,gpu2,gpu3,gpu4 --setup '. ~/venv/bin/activate' -- python train.py --lr 3e-4
+  weir run --simulate 1,1,2,4 --bandwidth 100Mbit --compare -- python train.py`
+}
+
+// Run trains a prepared script on several machines, real or simulated.
+func (c *runCmd) Run(ctx context.Context, term console.Terminal) error {
+	if len(c.Command) > 0 && c.Command[0] == "--" {
+		c.Command = c.Command[1:]
+	}
+	isSimulated, hasMachineFlags := len(c.Simulate) > 0, len(c.Setup)+len(c.Env)+len(c.Secret) > 0 || c.GPUs != 0 || c.Port != 0
+	switch {
+	case len(c.Command) == 0:
+		return console.Usagef("which script? Try: weir run --simulate 1,1 -- python train.py")
+	case strings.HasSuffix(c.Command[0], ".py") && !strings.Contains(c.Command[0], "/"):
+		return console.Usagef("%s: name the whole command, as in -- python %[1]s", c.Command[0])
+	case !isSimulated && len(c.Hosts) == 0 && c.Hostfile == "":
+		return console.Usagef("which machines? Give --hosts gpu1,gpu2 or --hostfile FILE, or try some here with --simulate 1,1")
+	case !isSimulated && c.Bandwidth != "":
+		return console.Usagef("--bandwidth is for --simulate: real links are measured")
+	case isSimulated && hasMachineFlags:
+		return console.Usagef("--setup, --env, --secret, --gpus and --port are for real machines: a simulation uses this shell")
+	}
+	if entries, _ := os.ReadDir(c.Out); len(entries) > 0 { // a missing folder has none
+		return console.Usagef("--out %s: is not empty: choose another", c.Out)
+	}
+	scratch, err := os.MkdirTemp("", "weir-run-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(scratch) //nolint:errcheck // in the system's temporary folder
+	if isSimulated {
+		return simulatedRun{c, term, scratch}.run(ctx)
+	}
+	return hostedRun{c, term, scratch}.run(ctx)
+}
+
+// nameScript returns the name of the script's file or module, which names its runs.
+func (c *runCmd) nameScript() string {
+	name := c.Command[0]
+	if i := slices.IndexFunc(c.Command, func(word string) bool { return strings.HasSuffix(word, ".py") }); i >= 0 {
+		name = c.Command[i]
+	} else if i := slices.Index(c.Command[:len(c.Command)-1], "-m"); i >= 0 {
+		return c.Command[i+1]
+	}
+	return strings.TrimSuffix(filepath.Base(name), filepath.Ext(name))
+}
+
+// writeConfig writes the run's config into dir, and returns its path. clients is that section, with so many clients.
+func (c *runCmd) writeConfig(dir string, count int, clients map[string]any) (string, error) {
+	folder, err := os.Getwd()
+	if err != nil {
+		return "", err
+	}
+	clients["count"] = count
+	var text strings.Builder
+	for _, section := range []struct {
+		key   string
+		value any
+	}{
+		{"name", c.nameScript()},
+		{"problem", map[string]any{"kind": "program", "command": c.Command, "folder": folder, "prepared": true}},
+		{"clients", clients},
+	} {
+		value, err := json.Marshal(section.value)
+		if err != nil {
+			return "", err
+		}
+		fmt.Fprintf(&text, "%s: %s\n", section.key, value)
+	}
+	if count > 1 { // one machine needs no compression, and then ends with the weights of the script alone
+		methods, err := readMethodSections("shared-data.yaml")
+		if err != nil {
+			return "", err
+		}
+		text.WriteString(methods)
+	}
+	path := filepath.Join(dir, "run.yaml")
+	return path, os.WriteFile(path, []byte(text.String()), 0o666)
+}

@@ -1,0 +1,74 @@
+package config
+
+import (
+	"fmt"
+
+	"weir/aggregate"
+	"weir/internal/semantics"
+	"weir/problem/program"
+	"weir/selection"
+)
+
+// PreparedRoundSteps is the default limit of a round of a script that calls weir.prepare. Only a script of more
+// than a million steps reaches it.
+const PreparedRoundSteps = 1000
+
+// IsPrepared reports whether the problem is a script that calls weir.prepare.
+func (p Problem) IsPrepared() bool {
+	script, _ := p.Config.(program.Config)
+	return script.Prepared
+}
+
+// StepFactor returns problem.step_factor.
+func (p Problem) StepFactor() float64 {
+	script, _ := p.Config.(program.Config)
+	return script.StepFactor
+}
+
+// KeepsBestModel reports whether the run saves its best model. A prepared script's first metric chooses it by default.
+func (c *Config) KeepsBestModel() bool { return c.Checkpoint.Best != "" || c.Problem.IsPrepared() }
+
+// derivePreparedDefaults leaves the length of the run, of its rounds and between its evaluations to the script.
+func (c *Config) derivePreparedDefaults(d impliedDefaults) {
+	if !c.Problem.IsPrepared() {
+		return
+	}
+	for _, setting := range []string{
+		"problem.isolate=true", "clients.concurrency=0", fmt.Sprint("local.steps_by_speed=", PreparedRoundSteps), "local.epochs=0",
+		"outer.kind=pooled", "evaluate.by=clients", "stop.versions=0",
+		"aggregate.max_norm=0", // updates grow a hundredfold during a warm-up, and rounds differ in length
+	} {
+		d.addImpliedSettings(newRoutineCause("problem.prepared is set"), setting)
+	}
+}
+
+// checkPrepared refuses the settings that a script's own timeline replaces or contradicts.
+func (c *validator) checkPrepared() {
+	script, isProgram := c.Problem.Config.(program.Config)
+	if !script.Prepared {
+		c.require(!isProgram || !c.IsSet("problem.step_factor") || script.StepFactor == 1, "problem.step_factor", "needs problem.prepared")
+		return
+	}
+	c.requireBehaviour(semantics.ScriptTimelines, "problem.prepared")
+	const with, orJoin = "with problem.prepared", "; for that, use weir.join"
+	c.require(script.Isolate, "problem.isolate", "must be true %s: each client runs the script", with)
+	c.require(!c.Clients.OwnData, "clients.own_data", "must be false %s, which needs all data everywhere: use weir.join and few-sites.yaml", with)
+	c.require(c.IsPooled(), "outer.kind", "must be pooled %s, whose rounds rely on that momentum"+orJoin, with)
+	c.require(c.InFlight() == c.Clients.Count, "clients.concurrency", "must be 0 %s: all machines train", with)
+	c.require(c.Selection.Rule == selection.DefaultConfig().Rule, "selection.kind", "must be unset %s: all machines train", with)
+	if policy, isSynchronous := c.Aggregate.Policy.(aggregate.FedAvg); isSynchronous {
+		c.require(policy == aggregate.FedAvg{}, c.firstExplicitKey("aggregate.deadline", "aggregate.quorum", "aggregate.wait_for_all", "aggregate.kind"),
+			"must be unset %s, which plans each round for the machines that are present", with)
+	}
+	c.require(c.Aggregate.Separation <= 1, "aggregate.separation", "must be unset %s: all machines train", with)
+	c.require(c.Local.StepsBySpeed > 0, c.firstExplicitKey("local.steps", "local.epochs", "local.budget", "local.steps_by_speed"),
+		"must be unset %s, which chooses the length of rounds; local.steps_by_speed limits it", with)
+	c.require(c.Local.Overlap == 0, "local.overlap", "must be 0 %s, which needs the global model at the end of each epoch"+orJoin, with)
+	c.require(!c.Local.Schedule.Changes(), "local.schedule.kind", "must be constant %s: the script has its own schedule", with)
+	for _, key := range c.changedLocalKeys() {
+		c.require(key == "local.steps_by_speed" || key == "local.epochs", key, "must be unset %s: the script has its own settings", with)
+	}
+	c.require(c.Stop.Steps == 0, "stop.steps", "must be 0 %s: the script has its own length, and problem.step_factor spends more steps", with)
+	c.require(c.Evaluate.By == "clients", "evaluate.by", "must be clients %s: every script validates", with)
+	c.require(c.Evaluate.Every == Default().Evaluate.Every, "evaluate.every", "must be unset %s: the script decides when it validates", with)
+}

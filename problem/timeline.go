@@ -1,0 +1,100 @@
+package problem
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// Timeline is the length of a script that calls weir.prepare, in the optimiser steps that it takes alone. It has
+// boundaries, at which the script needs the global model: see docs/one-script.md.
+type Timeline struct {
+	Steps uint64 `json:"steps"` // the last boundary
+	Epoch uint64 `json:"epoch"` // its multiples are boundaries; 0 if the script has no epochs
+	// InEpoch is the interval of further boundaries, counted from the start of each epoch; 0 if there are none.
+	InEpoch uint64 `json:"in_epoch"`
+	// Intervals have further boundaries at their multiples.
+	Intervals []uint64 `json:"intervals"`
+	// CountsBatches says that Steps and Epoch count batches, since only the first step shows how many it takes.
+	CountsBatches bool `json:"counts_batches"`
+
+	Samples uint64 `json:"samples"` // of the data set, which every client must have
+	Split   string `json:"split"`   // identifies the samples, if the data set is a subset of another
+}
+
+// The metrics of a round that a script with a Timeline reports.
+const (
+	BatchesPerStepMetric    = "batches_per_step"
+	StepSecondsMetric       = "step_seconds"
+	ValidationSecondsMetric = "validation_seconds" // spent at the last boundary, if that has not been reported yet
+)
+
+// Limits of a Timeline. Positions must be exact as float64.
+const (
+	maxTimelineSteps     = 1 << 40
+	maxTimelineIntervals = 16
+)
+
+// Check returns an error if the timeline is invalid. t may be nil.
+func (t *Timeline) Check() error {
+	if t == nil {
+		return nil
+	}
+	if t.Steps == 0 || slices.Max(append([]uint64{t.Steps, t.Epoch, t.InEpoch}, t.Intervals...)) > maxTimelineSteps {
+		return fmt.Errorf("the script has %d steps: it and each of its intervals must have between 1 and %d", t.Steps, uint64(maxTimelineSteps))
+	}
+	if len(t.Intervals) > maxTimelineIntervals || slices.Contains(t.Intervals, 0) {
+		return fmt.Errorf("the script's intervals are %v: must be at most %d positive numbers", t.Intervals, maxTimelineIntervals)
+	}
+	if t.Epoch == 0 && (t.CountsBatches || t.InEpoch > 0) {
+		return errors.New("the script's timeline refers to epochs, but has none")
+	}
+	return nil
+}
+
+// InSteps returns the timeline of a script whose steps take that many batches. The batches that are left over at
+// the end of an epoch do not count.
+func (t Timeline) InSteps(batchesPerStep uint64) Timeline {
+	if t.CountsBatches {
+		epochs := max(1, t.Steps/t.Epoch)
+		t.Epoch = max(1, t.Epoch/max(1, batchesPerStep))
+		t.Steps, t.CountsBatches = epochs*t.Epoch, false
+	}
+	return t
+}
+
+// FindBoundary returns the first boundary after a position, and at most the last one.
+func (t Timeline) FindBoundary(position uint64) uint64 {
+	next := t.Steps
+	for _, interval := range append([]uint64{t.Epoch}, t.Intervals...) {
+		if interval > 0 {
+			next = min(next, (position/interval+1)*interval)
+		}
+	}
+	if t.InEpoch > 0 {
+		next = min(next, position+t.InEpoch-position%t.Epoch%t.InEpoch)
+	}
+	return next
+}
+
+// IsBoundary reports whether the script needs the global model at a position.
+func (t Timeline) IsBoundary(position uint64) bool {
+	return position > 0 && t.FindBoundary(position-1) == position
+}
+
+// describeDifference explains how t differs from the run's timeline, or returns "". Both may be nil.
+func (t *Timeline) describeDifference(run *Timeline) string {
+	switch {
+	case t == nil || run == nil: // the trainer's pool has checked that against the config
+		return ""
+	case t.Samples != run.Samples:
+		return fmt.Sprintf("the data set has %d samples here, but %d in the run. weir.prepare needs all data on every machine: "+
+			"for sites with their own data, use weir.join and few-sites.yaml", t.Samples, run.Samples)
+	case t.Split != run.Split:
+		return "the training set has other samples here than in the run: split the data after the import of weir, which sets a seed"
+	case t.Steps != run.Steps || t.Epoch != run.Epoch || t.InEpoch != run.InEpoch || !slices.Equal(t.Intervals, run.Intervals):
+		return fmt.Sprintf("the script's length is %d here, with epochs of %d, but %d and %d in the run, or it validates at other steps: "+
+			"use the same epochs and batch size everywhere, and start a new run after changing them", t.Steps, t.Epoch, run.Steps, run.Epoch)
+	}
+	return ""
+}

@@ -1,0 +1,119 @@
+"""A prepared script's requests from weir, its model and its kept state."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from weir._prepared.site import Site
+from weir._script.evaluation import Evaluator
+from weir._script.master_weights import HeldWeights
+from weir._script.requests import Requests
+from weir._script.training_state import Kept
+from weir.trainer import Report
+
+
+class Request(NamedTuple):
+    """A round or a validation that has not been answered. Its slot holds a version."""
+
+    message: dict[str, Any]
+    state: bytearray
+
+    @property
+    def is_round(self) -> bool:
+        """Whether the request is `work`, and not `validate`."""
+        return bool(self.message["op"] == "work")
+
+    @property
+    def position(self) -> int:
+        """Where the version stands on the timeline."""
+        return int(self.message["spent"])
+
+    @property
+    def end(self) -> int:
+        """Where the next version will stand."""
+        return self.position + int(self.message.get("span", 0))
+
+    @property
+    def version(self) -> int:
+        """The number of the version."""
+        return int(self.message["version"])
+
+
+class Exchange:
+    """Moves the model between the script and weir, with the parts that `attach` uses."""
+
+    def __init__(self, site: Site, model: Any, optimizer: Any, keep: Sequence[Any]) -> None:
+        self._site, self._optimizer = site, optimizer
+        self.module = site.job.bind_module(model, (), site.welcome.get("start"), site.rules)
+        evaluator = Evaluator(site.job.ranks, self.module, model, None, {}, True, 1)
+        self.requests = Requests(site.connection, evaluator, site.ending)
+        self.held_weights = HeldWeights()
+        self._kept = Kept(site.job.ranks, self.module, [optimizer], keep)
+        self._has_restored = False
+
+    def describe(self, timeline: Mapping[str, Any], metrics: Mapping[str, str]) -> None:
+        """Sends the model's layout and the script's timeline."""
+        self._site.connection.send_description(
+            self.module.layout,
+            metrics,
+            samples=1,
+            unweighted=True,
+            validates=True,
+            open_metrics=True,
+            finishes=True,
+            timeline=timeline,
+            **self.module.describe(),
+        )
+
+    def receive(self) -> Request | None:
+        """Returns the next request with the state that belongs to it, or None after the run.
+
+        An interruption ends the script, whose remaining code would take its model for the result.
+        """
+        received = self.requests.wait_for_round(declines=False, validates=True)
+        if received is None:
+            if self._site.ending.slot is None:
+                raise SystemExit
+            self.held_weights.begin_round()
+            return None
+        request = Request(*received)
+        if request.is_round:
+            self._kept.restore(request.state, request.message.get("retain") or [])
+            self._kept.warn_of_replaced_rates("Undo it, or start a new run")
+        elif not self._has_restored:
+            self._kept.restore(request.state, None)
+        self._has_restored = True
+        return request
+
+    def load(self) -> None:
+        """Gives the module the version of the open request, or the final model."""
+        self.module.follow(self.module.index.model)
+        self.module.load(self.requests.tensors)
+        self.held_weights.begin_round()
+
+    def is_cancelled(self) -> bool:
+        """Returns whether weir no longer wants the open round."""
+        flag = self._site.connection.cancel_flag(self.requests.slot)
+        return flag is not None and bool(flag[0])
+
+    def send_update(self, request: Request, report: Report) -> None:
+        """Answers a round with the trained model, and the name of the state that belongs to it."""
+        self.module.follow(self.module.index.model)
+        self.module.verify()
+        self.module.store(self.requests.tensors)
+        self.held_weights.end_round([self._optimizer])
+        state = b""
+        if self.is_cancelled():
+            self._kept.invalidate()
+        else:
+            state = self._kept.save(request.message["round"])
+        self._site.connection.send_report(self.requests.slot, report, state)
+
+    def send_metrics(self, metrics: Mapping[str, float]) -> None:
+        """Answers a validation. Without metrics, this site has no part in it."""
+        self._site.connection.send_validation(self.requests.slot, metrics, int(bool(metrics)))
+
+    def save_validation(self) -> None:
+        """Adds what a validation has changed to the state of the last round."""
+        self._kept.save_again()

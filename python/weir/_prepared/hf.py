@@ -1,0 +1,219 @@
+"""Drives the timeline from a `transformers.Trainer`.
+
+It replaces four methods of the trainer, which python/tests/test_prepare_libraries.py pins.
+"""
+
+from __future__ import annotations
+
+import inspect
+import os
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import transformers
+
+from weir._prepared.boundaries import Boundaries
+from weir._prepared.data import describe_data, open_batches
+from weir._prepared.kept import adapt_kept
+from weir._prepared.schedulers import TimelineSchedulers
+from weir._prepared.site import AloneRecord, Site
+from weir._prepared.timeline import Timeline
+from weir._protocol.notices import UnsupportedError, warn
+from weir._script.optimizers import unwrap_optimizer
+from weir._script.schedulers import unwrap_scheduler
+from weir._script.validation import name_metric, select_model_metrics
+
+PRIVATE_METHODS = {
+    "_run_epoch": ("epoch", "train_dataloader", "steps_in_epoch", "num_update_steps_per_epoch"),
+    "_maybe_log_save_evaluate": (),
+    "_finalize_training": (),
+    "get_batch_samples": ("epoch_iterator", "num_batches"),
+}
+"""The methods that are replaced, with the parameters that are used."""
+
+_ENDLESS_STEPS = 2**40  # of a trainer's epoch, which the timeline ends
+_BEST_FIELDS = ("best_metric", "best_global_step", "best_model_checkpoint", "log_history")
+
+
+def require_known_trainer(trainer: Any) -> None:
+    """Refuses a trainer whose loop is another than the one that this module drives."""
+    for name, parameters in PRIVATE_METHODS.items():
+        method = getattr(transformers.Trainer, name, None)
+        if method is None or not set(parameters) <= inspect.signature(method).parameters.keys():
+            raise UnsupportedError(
+                f"weir.hf.prepare does not know the Trainer of transformers "
+                f"{transformers.__version__}: install a version that docs/compatibility.md names, "
+                "or use weir.hf.Callback"
+            )
+    args = trainer.args
+    unsupported = {
+        "DeepSpeed and FSDP": trainer.is_deepspeed_enabled or trainer.is_fsdp_enabled,
+        "auto_find_batch_size": args.auto_find_batch_size,
+        "push_to_hub, with which every machine would publish": args.push_to_hub,
+        "a trainer with a loop of its own": type(trainer)._inner_training_loop
+        is not transformers.Trainer._inner_training_loop,
+    }
+    for what in (what for what, is_used in unsupported.items() if is_used):
+        raise UnsupportedError(f"weir.hf.prepare does not support {what}: use weir.hf.Callback")
+
+
+class TimelineCallback(transformers.TrainerCallback):
+    """Gives the trainer the timeline's step, so that its own logic evaluates, saves and stops."""
+
+    def __init__(self, site: Site, trainer: Any, keep: Sequence[Any], metrics: Any) -> None:
+        self._site, self._trainer, self._metrics = site, trainer, metrics
+        self._keep = adapt_kept(keep, None)
+        self._timeline: Timeline | None = None
+        self._own_folder = trainer.args.output_dir
+        self._is_first_step = True
+        for name in PRIVATE_METHODS:
+            setattr(trainer, name, getattr(self, "_" + name.lstrip("_")))
+
+    @property
+    def timeline(self) -> Timeline:
+        """The timeline, once training has begun."""
+        assert self._timeline is not None
+        return self._timeline
+
+    def on_train_begin(self, args: Any, state: Any, control: Any, **named: Any) -> None:
+        """Describes the trainer to weir."""
+        trainer, loader = self._trainer, named["train_dataloader"]
+        if self._timeline is not None:
+            raise UnsupportedError("weir.hf.prepare trains once: for stages, use weir.hf.Callback")
+        if state.global_step:
+            raise UnsupportedError(
+                "weir.hf.prepare restores the trainer itself: pass no resume_from_checkpoint"
+            )
+        data, optimizer = describe_data(loader), unwrap_optimizer(trainer.optimizer)
+        self._batches = open_batches(loader, self._site.client)
+        accumulated = args.gradient_accumulation_steps
+        self._epoch_steps = -(-len(loader) // accumulated)
+        self._last_step_batches = (len(loader) - 1) % accumulated + 1
+        schedulers = TimelineSchedulers(optimizer, [unwrap_scheduler(trainer.lr_scheduler)], {})
+        self._timeline = Timeline(
+            self._site, trainer.model, schedulers, self._batches, optimizer=optimizer
+        )
+        intervals = [state.eval_steps] if args.eval_strategy == "steps" else []
+        intervals += [state.save_steps] if args.save_strategy == "steps" else []
+        boundaries = Boundaries(state.max_steps, self._epoch_steps, 0, (*filter(None, intervals),))
+        scaler = trainer.accelerator.scaler
+        keep = [_TrainerState(trainer), *([scaler] if scaler else []), *self._keep]
+        exchange = self.timeline.start(boundaries, data, keep, metrics=self._metrics)
+        exchange.requests.tokenizer = getattr(trainer, "processing_class", None)
+        # Sites that share a file system would delete each other's checkpoints.
+        args.output_dir = str(self._site.folder / os.path.basename(os.path.abspath(args.output_dir)))
+
+    def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        """Runs before the trainer's own callback, which decides by the step."""
+        timeline, before, step = self.timeline, state.global_step - 1, self.timeline.step
+        loss = self._trainer._tr_loss - self._loss_before_step
+        if not timeline.steps.is_dry:
+            timeline.losses.add(loss, 1)
+        timeline.end_iteration()
+        timeline.end_step()
+        if timeline.is_at_boundary:
+            self._set_step(max(timeline.position, 1))
+        else:
+            self._set_step(min(step + 1, timeline.boundary - 1))
+        # The trainer divides its sum of losses by the steps that have passed.
+        self._trainer._tr_loss += loss * (state.global_step - before - 1)
+        if args.logging_strategy == "steps":
+            interval = state.logging_steps
+            control.should_log |= state.global_step // interval > before // interval
+        is_epoch_end = timeline.is_at_boundary and state.global_step % self._epoch_steps == 0
+        control.should_epoch_stop = is_epoch_end
+        control.should_training_stop |= timeline.is_over
+
+    def on_evaluate(self, args: Any, state: Any, control: Any, **named: Any) -> None:
+        """Gives the run the metrics of a version."""
+        if self._timeline is not None and self._timeline.is_at_boundary:
+            self._timeline.report(convert_metrics(named.get("metrics") or {}))
+
+    def _set_step(self, step: int) -> None:
+        state = self._trainer.state
+        state.global_step, state.epoch = step, step / self._epoch_steps
+
+    def _run_epoch(self, **named: Any) -> None:
+        steps_in_epoch = _ENDLESS_STEPS * self._trainer.args.gradient_accumulation_steps
+        endless = {"num_update_steps_per_epoch": _ENDLESS_STEPS, "steps_in_epoch": steps_in_epoch}
+        type(self._trainer)._run_epoch(self._trainer, **named | endless | {"train_dataloader": ()})
+
+    def _get_batch_samples(self, _: Any, count: int, *more: Any, **named: Any) -> Any:
+        timeline, trainer = self.timeline, self._trainer
+        timeline.begin_step()
+        if self._is_first_step:  # the process may have begun at any step
+            self._is_first_step = False
+            self._set_step(timeline.position - timeline.is_last_step * timeline.steps.is_dry)
+            trainer._globalstep_last_logged = trainer._initial_global_step = trainer.state.global_step
+        if timeline.is_last_step and timeline.boundary % self._epoch_steps == 0:
+            count = self._last_step_batches
+        self._loss_before_step = trainer._tr_loss.clone()
+        return type(trainer).get_batch_samples(trainer, self._batches, count, *more, **named)
+
+    def _maybe_log_save_evaluate(self, *args: Any, **named: Any) -> None:
+        trainer, control = self._trainer, self._trainer.control
+        if not self.timeline.is_at_boundary and (control.should_evaluate or control.should_save):
+            control.should_evaluate = control.should_save = False
+            if not self.timeline.boundaries.includes(trainer.state.global_step):
+                warn(
+                    "evaluation_of_own_model",
+                    "a callback has asked for an evaluation or a checkpoint where the model is "
+                    "this machine's own, so weir has left that out: use eval_steps and save_steps",
+                )
+        type(trainer)._maybe_log_save_evaluate(trainer, *args, **named)
+
+    def _finalize_training(self, *args: Any, **named: Any) -> Any:
+        self.timeline.end_training()  # before the trainer loads its best model
+        try:
+            return type(self._trainer)._finalize_training(self._trainer, *args, **named)
+        finally:
+            self._trainer.args.output_dir = self._own_folder
+
+
+class _TrainerState:
+    """The trainer's best checkpoint and its callbacks' attributes, such as a patience counter."""
+
+    def __init__(self, trainer: Any) -> None:
+        self._trainer = trainer
+
+    def _list_callbacks(self) -> list[Any]:
+        exportable = transformers.trainer_callback.ExportableState
+        return [c for c in self._trainer.callback_handler.callbacks if isinstance(c, exportable)]
+
+    def state_dict(self) -> dict[str, Any]:
+        best = {name: getattr(self._trainer.state, name) for name in _BEST_FIELDS}
+        attributes = [c.state().get("attributes", {}) for c in self._list_callbacks()]
+        return {"best": best, "callbacks": attributes}
+
+    def load_state_dict(self, state: Mapping[str, Any]) -> None:
+        vars(self._trainer.state).update(state["best"])
+        for callback, attributes in zip(self._list_callbacks(), state["callbacks"], strict=False):
+            vars(callback).update(attributes)
+
+
+class AloneCallback(transformers.TrainerCallback):
+    """Feeds an `AloneRecord`."""
+
+    def __init__(self, record: AloneRecord) -> None:
+        self._record, self._is_training = record, False
+
+    def on_train_begin(self, *_: Any, **__: Any) -> None:
+        """Starts the clock."""
+        self._is_training = True
+        self._record.begin()
+
+    def on_evaluate(self, *_: Any, **named: Any) -> None:
+        """Records a validation, and not the script's test after training."""
+        if self._is_training:
+            self._record.report(convert_metrics(named.get("metrics") or {}))
+
+    def on_train_end(self, *_: Any, **__: Any) -> None:
+        """Stops the clock."""
+        self._is_training = False
+        self._record.end()
+
+
+def convert_metrics(measured: Mapping[str, Any]) -> dict[str, float]:
+    """Returns the numbers of an evaluation that describe the model, by the run's names."""
+    metrics = select_model_metrics(measured).items()
+    return {name_metric(name): float(x) for name, x in metrics if isinstance(x, int | float)}

@@ -1,0 +1,148 @@
+"""A prepared script's process: its connection to weir, its exit, and its turn in the folder."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import json
+import os
+import time
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+
+from weir._protocol import semantics
+from weir._protocol.connection import Connection
+from weir._protocol.launch import find_process_group, open_channels, refuse, start_process
+from weir._protocol.notices import UnsupportedError
+from weir._script.ending import Ending
+from weir._script.exits import ExitHandler
+from weir._script.job import Job
+
+RESULT_FILE = "weir-script.json"
+"""What a script has come to, in its site's folder: trainer/PROTOCOL.md."""
+
+
+class Site:
+    """One client of a run, from the call of `prepare` on."""
+
+    _has_joined = False
+
+    def __init__(self) -> None:
+        if Site._has_joined:
+            raise UnsupportedError("weir.prepare was called twice: for stages, use weir.join")
+        Site._has_joined = True
+        launch = start_process("")
+        if launch.count > 1 or find_process_group() is not None:
+            refuse(
+                "weir.prepare serves one process with one GPU: start the script without torchrun, "
+                "and give the machine slots in a host file. For several ranks, use weir.join"
+            )
+        self.connection = Connection(*open_channels(launch))
+        self.ending = ending = Ending()
+        self.job = Job(launch, True, lambda: ending.is_over)
+        self.exit_handler = _PreparedExit(self.connection, self.job, ending)
+        self.welcome = self.connection.receive()[0]
+        if self.welcome["op"] == "stop":
+            ending.is_over = True
+            raise SystemExit
+        if not self.welcome.get("prepared"):
+            raise UnsupportedError(
+                "weir.prepare: start the script with weir run, or set problem.prepared: true"
+            )
+        self.client: int = self.welcome["client"]
+        self.rules = semantics.read_rules(self.welcome)
+        self.folder = Path(os.environ["WEIR_FOLDER"])
+        """For this client's own checkpoints. It survives restarts."""
+        self.folder.mkdir(parents=True, exist_ok=True)
+        (self.folder / RESULT_FILE).unlink(missing_ok=True)
+        self.turn = FolderTurn()
+
+    def record_end(self, *, is_complete: bool) -> None:
+        """Tells weir whether the script has seen every validation, and so has the best files."""
+        (self.folder / RESULT_FILE).write_text(json.dumps({"complete": is_complete}))
+
+
+class _PreparedExit(ExitHandler):
+    """A script that exits successfully before the run has decided to end it."""
+
+    end_training: Callable[[], None] | None = None
+
+    def _finish_at_exit(self) -> None:
+        status = self._exit_status
+        if status.is_signalled or not status.is_success():  # weir starts the script again
+            self._has_failed = True
+            if isinstance(status.cause, Exception):  # a wrapper such as Hydra's has caught it
+                self._report_error(status.cause)
+            return
+        try:
+            if self.end_training is None:
+                raise UnsupportedError(
+                    "weir.prepare: the script has ended without training: loop with "
+                    "`for epoch in loader.epochs(n)`, or call the trainer's train or fit"
+                )
+            self.end_training()
+        except SystemExit:  # weir has interrupted the run meanwhile
+            pass
+        except Exception as error:
+            self._report_error(error)
+            self._has_failed = True
+
+
+class FolderTurn:
+    """Lets the sites that share a working directory take turns between epochs.
+
+    They all write the same files, such as best.pt, and must not do so at the same time.
+    """
+
+    def __init__(self) -> None:
+        self._descriptor = os.open(".", os.O_RDONLY)
+        # A loader's worker may outlive a killed script, and must not keep its turn.
+        os.register_at_fork(after_in_child=self._forget)
+
+    def acquire(self) -> float:
+        """Waits for the turn, and returns how many seconds that has taken."""
+        began = time.monotonic()
+        with contextlib.suppress(OSError, ValueError):  # some file systems have no locks
+            fcntl.flock(self._descriptor, fcntl.LOCK_EX)
+        return time.monotonic() - began
+
+    def release(self) -> None:
+        """Ends the turn, if this site has it."""
+        with contextlib.suppress(OSError, ValueError):
+            fcntl.flock(self._descriptor, fcntl.LOCK_UN)
+
+    def _forget(self) -> None:
+        with contextlib.suppress(OSError):
+            os.close(self._descriptor)
+        self._descriptor = -1
+
+
+class AloneRecord:
+    """Notes the training time and the metrics of a script without a run, for `--compare`."""
+
+    def __init__(self) -> None:
+        self._path = os.environ.get("WEIR_ALONE_FILE")
+        self._began = time.monotonic()
+        self._evaluations: list[dict[str, float]] = []
+
+    @property
+    def is_wanted(self) -> bool:
+        """Whether `weir run --compare` has started the script."""
+        return bool(self._path)
+
+    def begin(self) -> None:
+        """Runs before the first step."""
+        self._began = time.monotonic()
+
+    def report(self, metrics: Mapping[str, float]) -> None:
+        """Runs after each validation."""
+        if self.is_wanted:
+            self._evaluations.append(dict(metrics))
+
+    def end(self) -> None:
+        """Runs after the last validation."""
+        if self._path:
+            result: dict[str, Any] = {"seconds": time.monotonic() - self._began}
+            finite = [{n: v for n, v in e.items() if v - v == 0} for e in self._evaluations]
+            Path(self._path).write_text(json.dumps(result | {"evaluations": finite}))

@@ -1,0 +1,82 @@
+package replica
+
+import (
+	"weir/internal/timeline"
+	"weir/ledger"
+	"weir/problem"
+	"weir/vec"
+)
+
+// scriptTimeline connects a run whose script calls weir.prepare to its timeline.Planner.
+type scriptTimeline[T vec.Float] struct{ run *Run[T] }
+
+// findTimeline returns the script's timeline in steps, and whether that is known yet.
+func (s scriptTimeline[T]) findTimeline() (t problem.Timeline, isKnown bool) {
+	stated, batches := s.run.Problem.Timeline, s.run.Journal.Timeline.BatchesPerStep
+	return stated.InSteps(batches), batches > 0 || !stated.CountsBatches
+}
+
+// isAtBoundary reports whether the scripts validate the newest version.
+func (s scriptTimeline[T]) isAtBoundary() bool {
+	t, _ := s.findTimeline()
+	return t.IsBoundary(s.run.Ledger.SpentSteps())
+}
+
+// recordRound measures a round whose update the ledger has decoded.
+func (s scriptTimeline[T]) recordRound(c *ledger.Command, report *problem.Report) {
+	r := s.run
+	plan, _ := r.Journal.Plans.Find(c.Client, c.Seq)
+	round := timeline.Round{
+		Client: c.Client, Steps: report.Steps, Metrics: report.Metrics, Duration: c.Time - plan.Assigned, IsFirst: c.Seq == 1,
+	}
+	if !r.hasMeasuredSpeed(c.Client) {
+		round.AssumedStep = max(1, r.Fleet.StepTime(c.Client))
+	}
+	r.Journal.Timeline.RecordRound(round)
+}
+
+// planRounds plans the rounds that a decision has assigned, and takes back those of clients that still validate.
+func (s scriptTimeline[T]) planRounds(d *ledger.Decision) {
+	r, planner, position := s.run, &s.run.Journal.Timeline, s.run.Ledger.SpentSteps()
+	if c := d.Commit; c != nil && s.isAtBoundary() {
+		planner.RecordBoundary(timeline.Boundary{Version: c.Version, Position: position, Time: c.Time}, r.hasMeasuredSpeed(c.Updates[0].Client))
+	}
+	if len(d.Assign) == 0 {
+		return
+	}
+	t, isKnown := s.findTimeline()
+	request := timeline.Request{
+		Timeline: t, Position: position, End: r.Ledger.PlannedPosition(), Now: r.Ledger.Standing(d.Assign[0].Client).Assigned,
+		MaxSteps: r.config.Local.StepsBySpeed, StepFactor: r.config.Problem.StepFactor(),
+	}
+	for _, a := range d.Assign {
+		request.Clients = append(request.Clients, a.Client)
+	}
+	end, steps := planner.Plan(request)
+	budget := problem.BudgetPosition{Spent: position, Span: end - position}
+	if isKnown {
+		budget.Length = t.Steps
+	}
+	r.Ledger.PlanVersion(end, budget.Length)
+	plans := &r.Journal.Plans
+	*plans = append(*plans, make([]RoundPlan, max(0, r.Ledger.Clients()-len(*plans)))...)
+	for i, client := range request.Clients {
+		if steps[i] == 0 {
+			r.Ledger.Withdraw(d, client)
+			continue
+		}
+		budget.Pace = float64(budget.Span) / float64(steps[i])
+		(*plans)[client] = RoundPlan{
+			Seq: r.Ledger.Standing(client).Seq, Base: r.Ledger.Version(), Steps: steps[i], Budget: budget, Assigned: request.Now,
+		}
+	}
+}
+
+// FindPosition returns where a version that is to be evaluated stands on the script's timeline, or 0 without one.
+func (r *Run[T]) FindPosition(version uint64) uint64 {
+	if version == r.Ledger.Version() && r.config.Problem.IsPrepared() {
+		return r.Ledger.SpentSteps()
+	}
+	position, _ := r.Journal.Timeline.FindPosition(version)
+	return position
+}
