@@ -290,7 +290,7 @@ func (s *session) startHelloTimer() *time.Timer {
 	if s.pool.run.IsPrepared { // without the call, the script would train to its end
 		after := 3 * minSlowRoundTime
 		return time.AfterFunc(after, func() {
-			s.pool.warnOnce("hello", "the script has run for %v without a call of weir.prepare, and may still be loading. %s", after, prepareAdvice)
+			s.pool.warnOnce(finding.New(finding.NoPrepare, finding.Evidence{"duration": after, "advice": prepareAdvice}))
 		})
 	}
 	return time.AfterFunc(helloTimeout, func() {

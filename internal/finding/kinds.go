@@ -91,6 +91,7 @@ const (
 	SlowRound     Kind = "slow_round"
 	SlowRequest   Kind = "slow_request"
 	NoHello       Kind = "no_hello"
+	NoPrepare     Kind = "no_prepare"
 	AwaitedEnding Kind = "awaited_ending"
 )
 

@@ -257,6 +257,7 @@ var rules = joinRules(
 			"it; its log then shows where"},
 		NoHello: {text: "[{worker}: ]the trainer has run for {duration}, and has not yet called weir.serve or weir.join: weir " +
 			"keeps waiting, unless problem.timeout sets a limit"},
+		NoPrepare: {text: "[{worker}: ]the script has run for {duration} without a call of weir.prepare, and may still be loading. {advice}"},
 		AwaitedEnding: {
 			text: "the run is over; waiting at most {duration} (problem.exit_timeout) for {who}",
 			phrases: map[string]string{
