@@ -115,7 +115,9 @@ func (p *planner) rebalanceClients(r *Run) {
 		return s.Key != "" && !p.IsOffline(s.Site) && !slices.Contains(t.diskFullSites, s.Site)
 	}) - len(t.retryingSites)
 	p.Waits[r.Number] = fmt.Sprintf("%d of %s", working, words.Count(t.totalSites, "site"))
+	p.publicWaits[r.Number] = p.Waits[r.Number]
 	if absent := t.String(); absent != "" {
+		p.publicWaits[r.Number] += ": " + t.withoutReasons().String()
 		p.Waits[r.Number] += ": " + absent
 	}
 }

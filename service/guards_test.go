@@ -47,20 +47,34 @@ func TestRunsBelongToKeys(t *testing.T) {
 }
 
 func TestOthersReadNoErrorOfASite(t *testing.T) {
-	const cell = "record 4711"
-	refusing := siteTally{refusingSites: []string{"a"}, refusalReason: cell}
-	several := siteTally{refusingSites: []string{"a", "b"}, refusalReason: cell}
-	retrying := siteTally{retryingSites: []string{"a"}, retryReason: cell}
-	for _, s := range []RunStatus{
-		{Run: Run{State: Queued}, Waits: refusing.String()},
-		{Run: Run{State: Running}, Waits: "2 of 4 sites: " + several.String()},
-		{Run: Run{State: Running}, Waits: "2 of 4 sites: " + retrying.String()},
-		{Run: Run{State: Done, Result: "5 versions; " + refusing.String()}},
-		{Run: Run{State: Failed, Result: "client 0: ValueError: " + cell}},
+	const reason = "why" // of every answer of a world's site
+	const queued, running = "submit x 3 3", "submit x 3 1; 1 ready a b c"
+	for _, c := range []struct{ events, want string }{
+		{"submit x 3 1; 1 no a", "b, c are downloading the files; a refused the run"},
+		{running + "; 1 no a b", "1 of 3 sites: a, b refused the run"},
+		{running + "; 1 retries a; 1 paused srv1", "srv1 has a full disk; 2 of 3 sites: a is restarting its worker"},
+		{running + "; 1 no a; 1 done srv1", "20 versions; a refused the run"},
+		{running + "; 1 no srv1", ""},
+		{queued + "; 1 no a; wait 11", ""},
 	} {
-		before := s.Waits + s.Result
-		if s.Redact(); !strings.Contains(before, cell) || strings.Contains(s.Waits+s.Result, cell) {
-			t.Errorf("%q becomes %q", before, s.Waits+s.Result)
+		w := newWorld("team")
+		for event := range strings.SplitSeq("own a; own b; own c; "+c.events, "; ") {
+			if err := w.do(event); err != nil {
+				t.Fatal(err)
+			}
 		}
+		s := RunStatus{Run: w.Runs[0], Waits: w.plan.Waits[1]}
+		before := s.Waits + s.Result
+		s.Redact(&w.plan)
+		if !strings.Contains(before, reason) || s.Waits+s.Result != c.want || strings.Contains(s.PublicResult, reason) {
+			t.Errorf("%s: %q becomes %+v, want %q", c.events, before, s, c.want)
+		}
+	}
+}
+
+func TestOthersReadNoErrorInAResultOfRelease070(t *testing.T) {
+	s := RunStatus{Run: Run{State: Done, Result: "5 versions; a refused the run (record 4711)"}}
+	if s.Redact(&Plan{}); s.Result != "5 versions; a refused the run" {
+		t.Errorf("got %q", s.Result)
 	}
 }

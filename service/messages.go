@@ -1,6 +1,6 @@
 package service
 
-import "strings"
+import "cmp"
 
 // Members exchange JSON messages. Readers ignore unknown fields, so that an older build can read
 // the messages of a newer one.
@@ -108,9 +108,9 @@ type RunStatus struct {
 }
 
 // Redact removes what only the run's owner may read. Errors of sites and trainers can quote data.
-func (s *RunStatus) Redact() {
-	s.Waits, _, _ = strings.Cut(s.Waits, " (") // every reason is in parentheses
-	s.Result, _, _ = strings.Cut(s.Result, " (")
+func (s *RunStatus) Redact(p *Plan) {
+	s.Waits = cmp.Or(p.publicWaits[s.Number], s.Waits)
+	s.Result = cmp.Or(s.PublicResult, cutReasonOfRelease070(s.Result))
 	s.Metric, s.Sites = Metric{}, nil
 	if s.State == Failed {
 		s.Result = ""

@@ -47,6 +47,8 @@ type Plan struct {
 	Next      *Command          // the command to propose; nil if there is nothing to do
 	Waits     map[uint64]string // by run: what it waits for, or which sites are not taking part
 	Undecided map[uint64]bool   // by run: machines are still expected to answer
+
+	publicWaits map[uint64]string // by run: Waits without the sites' reasons, where it names sites by their status
 }
 
 // planner holds the working state while a Plan is computed.
@@ -66,7 +68,7 @@ type planner struct {
 // waits for a review or for an offline site reserves no site.
 func (st *State) Plan(s *Liveness) Plan {
 	p := planner{State: st, Liveness: s, isMember: map[string]bool{}, reservedRunsByMachine: map[string][]uint64{}}
-	p.Waits, p.Undecided = map[uint64]string{}, map[uint64]bool{}
+	p.Waits, p.publicWaits, p.Undecided = map[uint64]string{}, map[uint64]string{}, map[uint64]bool{}
 	for _, m := range st.Members {
 		p.isMember[m.Name] = true
 		if h, heard := s.Heard[m.Name]; heard && !h.Learns && (!m.Works || m.Own != h.Own) {
@@ -101,7 +103,9 @@ func (st *State) Plan(s *Liveness) Plan {
 func (p *planner) noteFullDisks(r *Run) {
 	for _, name := range p.filterOnline(r.Servers) {
 		if p.Heard[name].Answers[r.Number].Say == StatusPaused {
-			p.Waits[r.Number] = strings.TrimSuffix(name+" has a full disk; "+p.Waits[r.Number], "; ")
+			for _, waits := range []map[uint64]string{p.Waits, p.publicWaits} {
+				waits[r.Number] = strings.TrimSuffix(name+" has a full disk; "+waits[r.Number], "; ")
+			}
 		}
 	}
 }
@@ -153,15 +157,22 @@ func (p *planner) finishIfEnded(r *Run) bool {
 	default:
 		return finished > 0
 	}
-	switch t := p.tallySites(r); {
+	t := p.tallySites(r)
+	result := Run{Number: r.Number, PublicResult: end.Why, Metric: end.Metric}
+	switch {
 	case len(r.Servers) == 0: // see failQueuedRun
 		end.Why = cmp.Or(t.describeRefusals(), "its sites refused it")
 	case end.State == Stopped && r.isRefused(&t):
 		end.State, end.Why = Failed, strings.TrimSuffix(t.describeRefusals()+"; "+end.Why, "; ")
 	case end.State != Failed && len(t.refusingSites) > 0:
+		result.PublicResult = strings.TrimPrefix(end.Why+"; "+t.withoutReasons().describeRefusals(), "; ")
 		end.Why = strings.TrimPrefix(end.Why+"; "+t.describeRefusals(), "; ")
 	}
-	p.propose(Command{Kind: CmdFinish, Run: Run{Number: r.Number, State: end.State, Result: end.Why, Metric: end.Metric}})
+	result.State, result.Result = end.State, end.Why
+	if end.State == Failed { // a trainer's error may quote data
+		result.PublicResult = ""
+	}
+	p.propose(Command{Kind: CmdFinish, Run: result})
 	return true
 }
 
@@ -181,7 +192,7 @@ func (p *planner) scheduleRun(r *Run) {
 	p.Undecided[r.Number] = len(online) == 0 || awaitsReports ||
 		len(t.unansweredSites) > 0 && p.Now-max(r.Submitted, p.Since) < siteAnswerTimeoutMillis
 	if enough := r.countCoveredClients(t.readySites) >= r.Least || len(r.Seats) == 0; !enough || p.Undecided[r.Number] {
-		p.Waits[r.Number] = cmp.Or(t.String(), "for the servers")
+		p.Waits[r.Number], p.publicWaits[r.Number] = cmp.Or(t.String(), "for the servers"), t.withoutReasons().String()
 		if p.Undecided[r.Number] { // the run keeps its place in the queue
 			p.reserveMachines(r.Number, slices.Concat(t.readySites, t.unansweredSites)...)
 		} else {

@@ -55,9 +55,10 @@ type Run struct {
 	Build   string   `json:"build,omitempty"`   // the build that all processes of the run use
 
 	// Servers of 0.2.0 drop these fields, so no command may depend on them.
-	Metric       Metric   `json:"metric,omitzero"`        // the main metric of the newest evaluation
-	Participants []string `json:"participants,omitempty"` // member keys of the sites that were ever admitted to the run
-	Deleted      bool     `json:"deleted,omitzero"`       // the run is a tombstone
+	Metric       Metric   `json:"metric,omitzero"`         // the main metric of the newest evaluation
+	Participants []string `json:"participants,omitempty"`  // member keys of the sites that were ever admitted to the run
+	Deleted      bool     `json:"deleted,omitzero"`        // the run is a tombstone
+	PublicResult string   `json:"public_result,omitempty"` // Result without the sites' reasons; empty up to release 0.7.0
 }
 
 // Metric is the value of an evaluation metric.
@@ -169,7 +170,7 @@ func (st *State) applyToRun(c *Command) error {
 		r.State = Stopping
 	case c.Kind == CmdFinish && r.State.IsActive() && to.State.IsFinished():
 		r.finish(to.State, to.Result, c.Time)
-		r.Metric = to.Metric
+		r.Metric, r.PublicResult = to.Metric, to.PublicResult
 	default:
 		return fmt.Errorf("%w %s to run %d in state %s", ErrInvalidCommand, c.Kind, r.Number, r.State)
 	}

@@ -64,9 +64,22 @@ func (p *planner) tallySites(r *Run) (t siteTally) {
 	return t
 }
 
+// withoutReasons returns what everyone may read of the tally.
+func (t *siteTally) withoutReasons() *siteTally {
+	public := *t
+	public.refusalReason, public.retryReason = "", ""
+	return &public
+}
+
 // String names the sites that are not ready.
 func (t *siteTally) String() string {
-	// RunStatus.Redact cuts at the first parenthesis, so every reason must be in parentheses.
+	// A server up to release 0.7.0 redacts a result by cutting it at the first parenthesis.
+	quote := func(label, reason string) string {
+		if reason == "" {
+			return ""
+		}
+		return " (" + label + reason + ")"
+	}
 	var parts []string
 	addGroup := func(sites []string, one, several string) {
 		if len(sites) == 1 {
@@ -81,9 +94,9 @@ func (t *siteTally) String() string {
 	addGroup(t.diskFullSites, "has a full disk", "have full disks")
 	addGroup(t.spentSites, "has used its privacy budget", "have used their privacy budgets")
 	addGroup(t.offlineSites, "is offline", "are offline")
-	addGroup(t.retryingSites, "is restarting its worker ("+t.retryReason+")",
-		"are restarting their workers (first reason: "+t.retryReason+")")
-	addGroup(t.refusingSites, "refused the run ("+t.refusalReason+")", "refused the run (first reason: "+t.refusalReason+")")
+	addGroup(t.retryingSites, "is restarting its worker"+quote("", t.retryReason),
+		"are restarting their workers"+quote("first reason: ", t.retryReason))
+	addGroup(t.refusingSites, "refused the run"+quote("", t.refusalReason), "refused the run"+quote("first reason: ", t.refusalReason))
 	return strings.Join(parts, "; ")
 }
 

@@ -99,8 +99,9 @@ func buildRunStatus(r service.Run, plan *service.Plan, reader service.Member) se
 	begins := r.State == service.Queued && plan.Waits[r.Number] == ""
 	s := service.RunStatus{Run: r, Waits: plan.Waits[r.Number], Undecided: plan.Undecided[r.Number] || begins, Sites: sites}
 	if !r.IsAccessibleBy(reader) {
-		s.Redact()
+		s.Redact(plan)
 	}
+	s.PublicResult = "" // every reader has it as Result, or more
 	return s
 }
 
