@@ -95,6 +95,8 @@ type welcomeMessage struct {
 	Client *int `json:"client,omitempty"` // the process's only client, if clients are isolated
 
 	Privacy string `json:"privacy,omitempty"` // samplePrivacy if every round must follow a privacy plan
+
+	Notices bool `json:"notices"` // the program may send findings that answer no request
 }
 
 // memoryMessage tells the program where the slots are in shared memory.

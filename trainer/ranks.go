@@ -11,7 +11,7 @@ const maxWelcomeVariableBytes = 64 << 10
 
 // welcome returns the welcome message for the process with the given number.
 func (p *pool) welcome(number int) welcomeMessage {
-	m := welcomeMessage{Op: "welcome", RunInfo: p.run}
+	m := welcomeMessage{Op: "welcome", RunInfo: p.run, Notices: true}
 	if p.config.Isolate {
 		m.Client = &number
 	}

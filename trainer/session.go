@@ -362,6 +362,10 @@ func (s *session) dispatchResponses(in *bufio.Reader) error {
 		if err := readMessage(in, a); err != nil {
 			return err
 		}
+		if a.Op == "notice" {
+			s.relayFindings(a)
+			continue
+		}
 		op, err := s.matchRequest(a)
 		if err != nil {
 			return err

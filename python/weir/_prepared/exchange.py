@@ -97,6 +97,10 @@ class Exchange:
         flag = self._site.connection.cancel_flag(self.requests.slot)
         return flag is not None and bool(flag[0])
 
+    def show_steps(self, done: int, planned: int) -> None:
+        """Lets weir see how far the open round has come."""
+        self._site.connection.show_steps(self.requests.slot, done, planned)
+
     def send_update(self, request: Request, report: Report) -> None:
         """Answers a round with the trained model, and the name of the state that belongs to it."""
         self.module.follow(self.module.index.model)

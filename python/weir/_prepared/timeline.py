@@ -340,6 +340,7 @@ class Timeline:
     def _count_step(self, round: _Round) -> None:
         is_last = round.is_last_step
         round.count_step()
+        self._exchange.show_steps(round.taken, round.request.message["steps"])
         self._exchange.held_weights.record_step(self._optimizer)
         self._skipped_steps.record_attempt(is_skipped=self.steps.was_skipped)
         if not is_last and not self._exchange.is_cancelled():
