@@ -154,6 +154,7 @@ func openAndServe[T vec.Float](ctx context.Context, cfg Config) error {
 	if err := cfg.Rules.Budget.CheckRun(&cfg.Run); err != nil { // opening the problem already reads the data
 		return err
 	}
+	defer cfg.claimFirstGPU()()
 	p, err := config.Open[T](ctx, cfg.Run, problem.Machine{
 		Data: cfg.Data, Logs: filepath.Join(cfg.Dir, "trainers"), Cluster: true, Hosted: cfg.Clients, Processes: cfg.Processes,
 		Devices: cfg.Rules.Devices, Wrap: cfg.Rules.Wrap, AgreeSchema: cfg.negotiateTableSchema, MinRows: cfg.Rules.Samples,

@@ -78,6 +78,7 @@ const (
 	RepeatedExits    Kind = "repeated_exits"
 	HiddenGPUs       Kind = "hidden_gpus"
 	UnusedGPUs       Kind = "unused_gpus"
+	SharedGPU        Kind = "shared_gpu"
 	TerminatedEnding Kind = "terminated_ending"
 	FailedEnding     Kind = "failed_ending"
 	MissedFinalModel Kind = "missed_final_model"

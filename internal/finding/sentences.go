@@ -95,9 +95,15 @@ var rules = joinRules(
 			"over {versions} versions, through outer.lr and the optimiser's state"},
 		ShortWindow: {text: "aggregate.window {window} is too short for these rounds: by version {version} most updates weigh " +
 			"over 1, so the model overshoots (client {client} takes {cycle}, and weighs {weight:%.3g})"},
-		CostlyTransfers: {text: "transfers cost more than the machines gain: a round has {transfer_seconds:%.3g} s of them and " +
-			"{training_seconds:%.3g} s of training, so the fastest machine alone would probably be done sooner; raise {key} to " +
-			"{steps}[, and set local.overlap: {overlap}], or train on that machine: see docs/few-machines.md#thin-links"},
+		CostlyTransfers: {
+			text: "transfers cost more than the machines gain: a round has {transfer_seconds:%.3g} s of them and " +
+				"{training_seconds:%.3g} s of training, so the fastest machine alone would probably be done sooner; {remedy}, or " +
+				"train on that machine: see docs/few-machines.md#thin-links",
+			phrases: map[string]string{
+				"remedy=rounds": "raise {key} to {steps}[, and set local.overlap: {overlap}]",
+				"remedy=model":  "train fewer parameters, as with LoRA",
+			},
+		},
 		LargeDownloads: {text: "compress.down left downloads at {percent}% of their size, since new clients and those that missed " +
 			"many versions get the whole model, as compress.down.format encodes it"},
 		CoarseDownloads: {text: "compress.down.format {format} is coarse for steps this small: rounding changes the saved model " +
@@ -228,6 +234,11 @@ var rules = joinRules(
 		UnusedGPUs: {
 			text: "problem.devices: no client gets {count} of the GPUs: to give a script several, list them as one entry, such as " +
 				"\"0,1\"",
+			isPlain: true,
+		},
+		SharedGPU: {
+			text: "problem.devices: {machine} and another worker on its machine both get GPU {device}: give each worker its own " +
+				"with --device",
 			isPlain: true,
 		},
 		TerminatedEnding: {
