@@ -43,7 +43,7 @@ func (r simulatedRun) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(r.term.Err, "a step takes %v here\n", step.Round(step/100))
+	fmt.Fprintf(r.term.Err, "a step takes %s ms here\n", console.FormatNumber(step.Seconds()*1000))
 	path, cfg, err := r.loadConfig(r.Simulate, step)
 	if err != nil {
 		return err

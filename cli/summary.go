@@ -88,7 +88,7 @@ func printHeadlineMetrics(out io.Writer, l *record.Loaded) {
 // printThroughput compares the run with its fastest client alone.
 func printThroughput(out io.Writer, l *record.Loaded) {
 	t := report.MeasureThroughput(l)
-	if t == nil {
+	if t == nil || report.IsPrepared(l) { // weir run --compare measures its gain
 		return
 	}
 	fmt.Fprintf(out, "  %-19s %s\n", "throughput", t.Describe())
@@ -128,8 +128,9 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 	}
 	printHeadlineMetrics(out, l)
 	for _, name := range s.Headlines() {
-		// A Flower app's central metrics count as client 0's.
-		if c, each := s.ByClient[name]; each && (c.Deviation > 0 || !flower.IsApp(j.Config)) {
+		// A Flower app's central metrics count as client 0's, and prepared scripts validate on the same data.
+		areAlike := flower.IsApp(j.Config) || j.Config.Problem.IsPrepared()
+		if c, each := s.ByClient[name]; each && (c.Deviation > 0 || !areAlike) {
 			fmt.Fprintf(out, "  %-19s worst %s, median %s, best %s, deviation %s\n", "by client",
 				console.FormatNumber(c.Worst), console.FormatNumber(c.Median),
 				console.FormatNumber(c.Best), console.FormatNumber(c.Deviation))

@@ -199,6 +199,9 @@ func Open[T problem.Float](ctx context.Context, c Config, on problem.Machine) (p
 
 // DescribeData returns the summary of a problem's data, for display.
 func (c *Config) DescribeData(d *problem.Description) string {
+	if d.Timeline != nil {
+		return "every machine shuffles all of the script's data"
+	}
 	if w := c.Aggregate.Weights; d.Unweighted && (w == aggregate.Samples{} || w == aggregate.Steps{}) { // they need no sizes
 		return "the trainer reports no sample counts of its clients' data"
 	}

@@ -431,7 +431,10 @@ func (j *Journal) recordEvaluation(
 			series.LastPartial = series.N
 		}
 	}
-	j.Latest, j.Evaluated = metrics, version+1
+	j.Evaluated = version + 1
+	if isUnvalidated := len(metrics) == 0 && p != nil && p.Timeline != nil; !isUnvalidated { // as at a trainer's save_steps
+		j.Latest = metrics
+	}
 	for i := range j.Open {
 		if o := &j.Open[i]; o.Row.Version <= version {
 			o.Awaits = false

@@ -22,16 +22,7 @@ func singleRunPage(l loadedRun, c Comparison) page {
 	s := l.Summary
 	kind := map[string]string{"sim": "simulated run", "cluster": "run on a cluster"}[s.Kind]
 	sections := nonEmptySections(append(
-		l.resultSections(c.Target),
-		warningsSection(l),
-		eventsSection(l),
-		machinesSection(l, c.Runs[0]),
-		throughputSection(l),
-		selectionSection(l),
-		stalenessSection(l, c.Runs[0].Little),
-		compressionSection(l),
-		criticalPathSection(c.Runs[0]),
-		timelineSection(l),
+		l.listMainSections(c),
 		clientNamesSection(l).foldAway(),
 		durationSection(l).foldAway(),
 		outerStepSection(l).foldAway(),
@@ -39,16 +30,41 @@ func singleRunPage(l loadedRun, c Comparison) page {
 		reproduceSection(l).foldAway(),
 	)...)
 	return page{
-		Kicker: fmt.Sprintf("weir · %s · %s · seed %d", kind, plural(uint64(s.Clients), "client"), s.Seed),
-		Title:  s.Name,
-		Alert:  l.statusAlert(),
-		Lede: slices.Concat(describeIncidents(l.Loaded), c.Runs[0].DescribeCauses(), l.withSitesHeadline(l.summarySentences(c)),
-			l.describeEmulation(), describeData([]loadedRun{l})),
+		Kicker:  fmt.Sprintf("weir · %s · %s · seed %d", kind, plural(uint64(s.Clients), "client"), s.Seed),
+		Title:   s.Name,
+		Alert:   l.statusAlert(),
+		Lede:    slices.Concat(l.listLeadingSentences(c), l.describeEmulation(), describeData([]loadedRun{l})),
 		Figures: l.keyStatistics(),
 		Sections: slices.Insert(sections, page{Sections: sections}.CountLeadingSections(),
 			nonEmptySections(methodsSection(l, sections))...),
 		Source: l.Dir, HasNavigation: true,
 	}
+}
+
+// hasFewMachines reports whether the run's owner knows each of its clients as a machine.
+func (l loadedRun) hasFewMachines() bool { return MeasureThroughput(l.Loaded) != nil }
+
+// listMainSections returns the sections that are not folded away. The owner of a few machines first asks for the
+// result, each machine's share of the work, and what the run waited for.
+func (l loadedRun) listMainSections(c Comparison) []section {
+	run := c.Runs[0]
+	results, bias := l.resultSections(c.Target), biasSection(l)
+	incidents := []section{warningsSection(l), eventsSection(l), machinesSection(l, run)}
+	methods := []section{selectionSection(l), stalenessSection(l, run.Little), compressionSection(l)}
+	waits, timeline := criticalPathSection(run), timelineSection(l)
+	if l.hasFewMachines() {
+		return slices.Concat(results, []section{throughputSection(l), waits}, incidents, []section{timeline, bias}, methods)
+	}
+	return slices.Concat(results, []section{bias}, incidents, methods, []section{waits, timeline})
+}
+
+// listLeadingSentences returns the run's result, and what has slowed it down.
+func (l loadedRun) listLeadingSentences(c Comparison) []string {
+	result, delays := l.withSitesHeadline(l.summarySentences(c)), slices.Concat(describeIncidents(l.Loaded), c.Runs[0].DescribeCauses())
+	if l.hasFewMachines() {
+		return slices.Concat(result[:1], delays, result[1:])
+	}
+	return slices.Concat(delays, result)
 }
 
 // describeEmulation says that a cluster's times are not those of its machines, or returns nil.
@@ -63,13 +79,13 @@ func (l loadedRun) describeEmulation() []string {
 	return []string{"The times on this page are emulated: " + how + "."}
 }
 
-// resultSections returns the sections with the run's results: learning curves and aggregation bias
+// resultSections returns the sections with the run's results: learning curves
 // or, for a water-filling game, the equilibrium.
 func (l loadedRun) resultSections(target *Target) []section {
 	if l.isWaterFillingGame() {
 		return gameRunSections(l, target)
 	}
-	return []section{learningSection(l, target), sitesSection(l), classificationSection(l), biasSection(l)}
+	return []section{learningSection(l, target), sitesSection(l), classificationSection(l)}
 }
 
 // isWaterFillingGame reports whether the run solves a water-filling game. Its clients own separate
@@ -262,7 +278,7 @@ func (l loadedRun) keyStatistics() []labelledValue {
 			best,
 			labelledValue{"Mean of the last " + l.describeLastEvaluations(m), chart.Number(m.Last10Mean), chart.Number(m.Final) + atEnd},
 		)
-		if c, each := s.ByClient[metric]; each {
+		if c, each := s.ByClient[metric]; each && !IsPrepared(l.Loaded) {
 			f = append(f, labelledValue{
 				"Worst client", chart.Number(c.Worst),
 				fmt.Sprintf("median %s, best %s, std. dev. %s", chart.Number(c.Median), chart.Number(c.Best), chart.Number(c.Deviation)),
@@ -283,6 +299,9 @@ func (l loadedRun) keyStatistics() []labelledValue {
 	if stop, err := config.StopOf(l.Config); err == nil && s.Steps > 0 && s.VirtualSeconds > 0 {
 		work = labelledValue{"Steps", chart.Count(s.Steps), fmt.Sprintf("of %s; %s",
 			chart.Count(uint64(stop.Steps)), DescribeSampleRate(l.Loaded))}
+		if IsPrepared(l.Loaded) {
+			work.Note = "of the script alone, which the run has replaced"
+		}
 		if rate, isKnown := l.FindLearningRate(); isKnown {
 			work.Note += "; learning rate " + chart.Number(rate)
 		}

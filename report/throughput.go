@@ -140,11 +140,16 @@ func throughputSection(l loadedRun) section {
 	if t == nil {
 		return section{}
 	}
-	rows := [][]string{{"client", "steps in the model", "steps per second", "idle"}}
+	rows := [][]string{{"client", "share of the work", "steps in the model", "steps per second", "idle"}}
+	total := uint64(0)
+	for _, c := range t.Clients {
+		total += c.Steps
+	}
 	for i, c := range t.Clients {
-		row := []string{strconv.Itoa(i), chart.Count(c.Steps), missingValueText, missingValueText}
+		share := float64(c.Steps) / float64(max(1, total))
+		row := []string{strconv.Itoa(i), chart.Percent(share), chart.Count(c.Steps), missingValueText, missingValueText}
 		if c.StepsPerSecond > 0 {
-			row[2], row[3] = chart.Number(c.StepsPerSecond), chart.Percent(c.IdleShare)
+			row[3], row[4] = chart.Number(c.StepsPerSecond), chart.Percent(c.IdleShare)
 		}
 		rows = append(rows, row)
 	}

@@ -44,6 +44,9 @@ func HasBias(l *record.Loaded) bool {
 		l.Setting("aggregate.weights") != "block" && !(loadedRun{l}).isWaterFillingGame()
 }
 
+// IsPrepared reports whether the run's script has called weir.prepare.
+func IsPrepared(l *record.Loaded) bool { return l.Setting("problem.prepared") == "true" }
+
 // HasDiscounts reports whether the recorded staleness discounts have reached the model.
 func HasDiscounts(l *record.Loaded) bool {
 	return l.Summary.Staleness.Discount != nil && !usesOwnWeights(l)
