@@ -45,7 +45,11 @@ var others = []other{
 		`weir launch \w+ train-thin-links\.yaml .*|weir (launch start|launch status|top|logs) launches/train|kubectl .* hub .*`,
 		"follow_page", "of tests/launch/manual.py, in the full tier",
 	},
-	{`weir launch ssh (train|quickstart)\.yaml .*|.* launches/quickstart`, "follow_readme", "of tests/launch/manual.py, in the full tier"},
+	{
+		`weir launch ssh (train|quickstart)\.yaml .*|.* launches/quickstart|weir run --hosts .*`,
+		"follow_readme", "of tests/launch/manual.py, in the full tier",
+	},
+	{`weir run --simulate .*`, "test_the_starter_runs_on_simulated_machines", "with two machines"},
 	{`weir sim sites\.yaml`, "test_multi_gpu_page", "in the full tier"},
 	{`sbatch .*`, "test_two_requeues_change_nothing", "in the full tier, without GPUs"},
 	{`(sudo |systemctl |tar .* /var/lib/weir/).*`, "tests/scripts/testdata/systemd.sh", "on a machine of its own"},
@@ -61,7 +65,7 @@ var others = []other{
 var forms = []form{
 	{"README", `go run \./cmd/weir (.*)`, `go install ./cmd/weir; weir $1`},
 	{"README", `weir sweep quickstart .*`, `$0 --seeds 1 --set stop.time=5s`},
-	{"README", `weir sim train\.yaml`, `$0 --set stop.versions=2 --set 'problem={kind: learn}'`}, // follow_readme has torch
+	{"README", `weir sim (few-sites|thin-links)`, `$0 --set stop.versions=2`},
 	{"README", `weir up pipeline`, `$0 --set stop.versions=10`},
 	{"", `go build -o weir .*`, `go build -o "$$PWD/weir" ./cmd/weir`},
 	{"", `(\./weir bench trainer) .*`, `$1 --no-torch --n 1000000`},

@@ -1,10 +1,10 @@
-"""Follows docs/launch.md with a wheel and the PyTorch project of weir init, and cuts a machine.
+"""Follows docs/launch*.md with a wheel and the PyTorch project of weir init, and cuts a machine.
 
     python tests/launch/manual.py [ssh] [slurm] [kubernetes] [readme]
 
 It needs root, the labs' programs, and a Python with PyTorch, build and hatchling. It starts and
 removes its labs. The trainer gets four more lines, with which it reads a secret and saves a file.
-The argument readme runs the launches of the README, with both starter scripts, and of the tutorial.
+The argument readme runs the README's weir run, and the launches of the other starters.
 """
 
 import json
@@ -19,8 +19,12 @@ from pathlib import Path
 
 from labs import REPOSITORY, SYSTEM_PATH, Shell, load_image, make_work_folder, open_lab, retry
 
-PAGE = (REPOSITORY / "docs/launch.md").read_text()
-HEADINGS = {"ssh": "Over ssh", "slurm": "Under Slurm", "kubernetes": "On Kubernetes"}
+PAGE = "".join(page.read_text() for page in REPOSITORY.glob("docs/launch*.md"))
+HEADINGS = {
+    "ssh": "Over ssh",
+    "slurm": "Launch a run under Slurm",
+    "kubernetes": "Launch a run on Kubernetes",
+}
 TOKEN = "a-token"
 OWN_LINES = """\
         import os, time
@@ -126,17 +130,27 @@ def follow_page(backend: str, shell: Shell) -> str:
     return f"cut at version {version} of {last}, accuracy {accuracy}, {len(saved)} files"
 
 
+def find_command(page: str, pattern: str) -> str:
+    return str(re.findall(pattern, (REPOSITORY / page).read_text())[0])
+
+
 def follow_readme(shell: Shell) -> str:
-    pages = {"": "docs/tutorial.md", "--script": "README.md", "--transformers": "README.md"}
+    launch = find_command("docs/tutorial.md", "```sh\n(weir launch [^`]*)")
+    joined = find_command("docs/joined-scripts.md", "```sh\n(weir launch [^`]*)")
+    starters = {
+        "": (launch, "time", "loss"),
+        "--script": (joined, "steps", "loss"),
+        "--transformers": (joined, "steps", "loss"),
+        "--prepare": (find_command("README.md", "(?m)^weir run --hosts .*"), "steps", "val_loss"),
+    }
     home, results = shell.folder, []
-    for flag, page in pages.items():
+    for flag, (commands, stop, metric) in starters.items():
         shell.folder = home / f"project{flag}"
         shell.folder.mkdir()
-        block = re.findall("```sh\n(weir launch [^`]*)", (REPOSITORY / page).read_text())[0]
-        shell.run(f"weir init {flag}\n{block}", says="has ended")
+        shell.run(f"weir init {flag}\n{commands}", says="has ended")
         (summary,) = (json.loads(f.read_text()) for f in shell.folder.glob("runs/*/summary.json"))
-        assert summary["stopped_by"] == ("steps" if flag else "time"), summary["stopped_by"]
-        loss = summary["metrics"]["loss"]["final"]
+        assert summary["stopped_by"] == stop, summary["stopped_by"]
+        loss = summary["metrics"][metric]["final"]
         assert loss < math.log(10), f"{loss} is no better than a guess among ten classes"
         results.append(f"init {flag}: loss {loss:.3f}")
     return ", ".join(results)
