@@ -54,10 +54,18 @@ func (r simulatedRun) run(ctx context.Context) error {
 			return err
 		}
 	}
+	// The script writes its files into this folder in both cases, and those of the run should remain.
+	baseline := alone.Outcome{}
+	if r.Compare {
+		fmt.Fprintln(r.term.Err, "running the script alone")
+		if baseline, err = alone.Run(r.scratch, cfg.Seed, r.newLocalRunner(ctx)); err != nil {
+			return err
+		}
+	}
 	if err := (&simCmd{Config: path, Set: r.Set, Out: out, showsOneScript: true}).Run(ctx, r.term); err != nil {
 		return err
 	}
-	return r.compare(ctx, out, step)
+	return r.compare(out, step, baseline)
 }
 
 // loadConfig writes and loads the config for machines whose steps take the given multiples of a time.
@@ -125,19 +133,14 @@ func withoutScratchPaths(err error, scratch string) error {
 	return errors.New(strings.Join(lines, "\n"))
 }
 
-// compare prints the simulated time beside that of the fastest machine alone. With --compare it runs the script alone
-// too, for its metrics.
-func (r simulatedRun) compare(ctx context.Context, out string, step time.Duration) error {
+// compare prints the simulated time beside that of the fastest machine alone, whose metrics are known with --compare.
+func (r simulatedRun) compare(out string, step time.Duration, baseline alone.Outcome) error {
+	if err := baseline.CopyLog(out); err != nil {
+		return err
+	}
 	loaded, err := record.Open(out)
 	if err != nil {
 		return err
-	}
-	baseline := alone.Outcome{}
-	if r.Compare {
-		fmt.Fprintln(r.term.Err, "running the script alone")
-		if baseline, err = alone.Run(out, loaded.Summary.Seed, r.newLocalRunner(ctx)); err != nil {
-			return err
-		}
 	}
 	fastest, validation := slices.Min(r.Simulate), alone.EstimateValidation(loaded)
 	run := alone.NewOutcome(loaded, words.Count(len(r.Simulate), "simulated machine"), filepath.Join(out, "trainers", "0.log"))

@@ -55,7 +55,9 @@ class ComposedCell(NamedTuple):
         family, *fields = name.split("/")
         if family != "composed" or len(fields) != len(cls._fields):
             return None
-        is_known = all(field in values for field, values in zip(fields, VALUES.values(), strict=True))
+        is_known = all(
+            field in values for field, values in zip(fields, VALUES.values(), strict=True)
+        )
         return cls(*fields) if is_known and cls(*fields).is_valid else None
 
     @property

@@ -1,4 +1,4 @@
-"""Compares a composed script's notes in a run with those of the script alone. It needs no library."""
+"""Compares a composed script's notes in a run with those of the script alone."""
 
 from __future__ import annotations
 
@@ -40,7 +40,9 @@ def judge_rates(cell: ComposedCell, alone: Notes, site: Notes, said: str) -> Ite
     """Yields the first step whose rate is not that of the script alone."""
     if any(words in said for words in RATE_FINDINGS):
         is_expected = cell.schedule in ("by-hand", "plateau") or cell.accumulation == "3"
-        if not is_expected or (cell.is_prepared and cell.fault != "late" and cell.sites != "cluster"):
+        if not is_expected or (
+            cell.is_prepared and cell.fault != "late" and cell.sites != "cluster"
+        ):
             yield "a correct schedule has caused a finding"
         return
     if cell.is_prepared:
@@ -102,7 +104,8 @@ def judge_validations(cell: ComposedCell, sites: list[Notes], folder: Path) -> I
     for number, site in enumerate(sites):
         is_present = cell.sites != "cluster" and (cell.fault != "late" or number < 2)
         if site.ended != expected["weights"] and (is_present or not loads_best):
-            yield f"site {number} has ended with another model than that of epoch {expected['validated']}"
+            epoch = expected["validated"]
+            yield f"site {number} has ended with another model than that of epoch {epoch}"
         if is_present and site.counted not in (None, last + 1):
             yield f"site {number} has counted {site.counted} validations in its kept variable"
 
@@ -112,9 +115,10 @@ def _is_same_loss(a: float, b: float) -> bool:
 
 
 def judge_weights(cell: ComposedCell, alone: Notes, site: Notes) -> Iterator[str]:
-    """Yields the distance of one machine's model from that of the script alone, if it is too large."""
+    """Yields a fault if one machine's model is too far from that of the script alone."""
     has_own_order = cell.loader == "sampler" and cell.api != "steps"
     if cell.is_prepared and has_own_order:
+        assert alone.ended is not None and site.ended is not None
         distance = max(abs(a - b) for a, b in zip(alone.ended, site.ended, strict=True))
         if distance > (0.05 if cell.device == "second" else 1e-4):
             yield f"the weights differ from those of the script alone by {distance:.2g}"

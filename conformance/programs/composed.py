@@ -67,7 +67,7 @@ class WarmUpThen(lr.LRScheduler):
             self.after.step()
 
     def state_dict(self) -> dict[str, Any]:
-        return super().state_dict() | {"after": self.after.state_dict()}
+        return {**super().state_dict(), "after": self.after.state_dict()}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         self.after.load_state_dict(state["after"])
@@ -400,7 +400,9 @@ def main() -> None:
     assert cell is not None
     script = Script(cell, Path(sys.argv[2]))
     with_loop = prepare_with_loop if cell.is_prepared else join_with_loop
-    {"hf": train_with_transformers, "lightning": train_with_lightning}.get(cell.api, with_loop)(script)
+    {"hf": train_with_transformers, "lightning": train_with_lightning}.get(cell.api, with_loop)(
+        script
+    )
     script.note(ended=script.list_weights())
 
 

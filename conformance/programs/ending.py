@@ -1,5 +1,4 @@
-"""Fine-tunes a tiny BERT for its own epochs, at sites of unequal size, and saves it.
-"""
+"""Fine-tunes a tiny BERT for its own epochs, at sites of unequal size, and saves it."""
 
 from __future__ import annotations
 

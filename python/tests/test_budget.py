@@ -19,7 +19,12 @@ import weir
 from weir._protocol.budget import RoundBudget
 from weir._protocol.notices import UnsupportedError, take_findings
 from weir._script.local_decisions import warn_of_short_schedule
-from weir._script.schedulers import FollowingScheduler, check_lengths, count_scheduler_calls, follow_together
+from weir._script.schedulers import (
+    FollowingScheduler,
+    check_lengths,
+    count_scheduler_calls,
+    follow_together,
+)
 
 LENGTH = 40
 SCHEDULERS = {

@@ -1,4 +1,4 @@
-"""Findings for habits that go wrong in a joined script, and the loading of a partly frozen model."""
+"""Findings for a joined script's habits, and the loading of a partly frozen model."""
 
 import json
 import sys
@@ -38,7 +38,8 @@ import copy, torch, weir
 run = weir.join()
 torch.manual_seed(0)
 model = torch.nn.Sequential(torch.nn.Linear(4, 4).requires_grad_(False), torch.nn.Linear(4, 1))
-optimizer, scaler = torch.optim.SGD(model[1].parameters(), 0.1), torch.amp.GradScaler("cpu", 2.0**100)
+optimizer = torch.optim.SGD(model[1].parameters(), 0.1)
+scaler = torch.amp.GradScaler("cpu", 2.0**100)
 run.attach(model, optimizer)
 own, batches = copy.deepcopy(model.state_dict()), 0
 while not run.over:

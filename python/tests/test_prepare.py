@@ -44,7 +44,9 @@ def test_alone_the_loader_is_the_scripts_own():
 def test_boundaries_are_the_multiples_of_every_interval():
     rng = random.Random(1)
     for _ in range(200):
-        b = Boundaries(rng.randint(1, 60), rng.randint(1, 20), rng.randrange(8), (rng.randint(1, 30),))
+        b = Boundaries(
+            rng.randint(1, 60), rng.randint(1, 20), rng.randrange(8), (rng.randint(1, 30),)
+        )
         expected = [
             p
             for p in range(1, b.steps + 1)
@@ -57,7 +59,11 @@ def test_boundaries_are_the_multiples_of_every_interval():
 def test_a_late_site_catches_up_with_steps_and_epochs(own_classes):
     def build():
         optimizer = make_optimizer()
-        return optimizer, own_classes[0](optimizer, 0.1, total_iters=25), own_classes[1](optimizer, 1)
+        return (
+            optimizer,
+            own_classes[0](optimizer, 0.1, total_iters=25),
+            own_classes[1](optimizer, 1),
+        )
 
     optimizer, warm_up, decay = build()
     for step in range(1, 24):
@@ -76,7 +82,9 @@ def test_a_late_site_catches_up_with_steps_and_epochs(own_classes):
 
 def test_what_depends_on_a_sites_own_count_is_refused(own_classes):
     optimizer = make_optimizer()
-    first, second, plateau = (kind(optimizer, *[1] * (i == 1)) for i, kind in enumerate(own_classes))
+    first, second, plateau = (
+        kind(optimizer, *[1] * (i == 1)) for i, kind in enumerate(own_classes)
+    )
     following = TimelineSchedulers(optimizer, [first, second, plateau])
     following.begin_iteration()
     with pytest.raises(UnsupportedError, match=r"ReduceLROnPlateau\.step gets a value within"):
@@ -135,9 +143,12 @@ def test_keep_restores_variables_dicts_and_objects():
         adapt_kept([0.5], sys._getframe())
 
 
-def test_the_starter_runs_on_simulated_machines(tmp_path):
+def test_the_starter_runs_on_simulated_machines(tmp_path, monkeypatch):
+    monkeypatch.setenv("OMP_NUM_THREADS", "1")  # other tests use the other cores
     assert run_weir(tmp_path, "init", "--prepare").returncode == 0
-    ended = run_weir(tmp_path, "run", "--simulate=1,1", "--compare", "--", sys.executable, "train.py")
+    ended = run_weir(
+        tmp_path, "run", "--simulate=1,1", "--compare", "--", sys.executable, "train.py"
+    )
     assert ended.returncode == 0, ended.stderr
     assert "final val_loss" in ended.stdout and "The machines paid" in ended.stdout
     assert (ended.stdout + ended.stderr).count("epoch 3: validation loss") == 1
@@ -177,12 +188,16 @@ for epoch in loader.epochs(2):
         pytest.param({"after": "model.weight.data += 1"}, "changes the model's", marks=full),
         pytest.param({"after": "optimizer.step()"}, "outside the loader", marks=full),
         pytest.param(
-            {"inside": "torch.optim.SGD(model.parameters(), 1).step()"}, "second optimiser", marks=full
+            {"inside": "torch.optim.SGD(model.parameters(), 1).step()"},
+            "second optimiser",
+            marks=full,
         ),
     ],
 )
 def test_a_script_that_would_train_wrongly_is_refused(tmp_path, parts, message):
-    (tmp_path / "t.py").write_text(SCRIPT.format(**dict.fromkeys(("before", "inside", "after"), "") | parts))
+    (tmp_path / "t.py").write_text(
+        SCRIPT.format(**dict.fromkeys(("before", "inside", "after"), "") | parts)
+    )
     problem = {"kind": "program", "command": [sys.executable, "t.py"], "prepared": True}
     (tmp_path / "t.yaml").write_text(json.dumps({"problem": problem, "clients": {"count": 2}}))
     ended = run_weir(tmp_path, "sim", "t.yaml")

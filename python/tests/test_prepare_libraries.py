@@ -18,7 +18,10 @@ def test_the_trainer_of_transformers_has_the_replaced_methods():
     loop += inspect.getsource(transformers.Trainer._run_epoch)
     for name, parameters in PRIVATE_METHODS.items():
         assert f"self.{name}(" in loop
-        assert set(parameters) <= inspect.signature(getattr(transformers.Trainer, name)).parameters.keys()
+        assert (
+            set(parameters)
+            <= inspect.signature(getattr(transformers.Trainer, name)).parameters.keys()
+        )
     for field in ("_tr_loss", "_globalstep_last_logged"):
         assert f"self.{field} =" in loop
 
@@ -28,4 +31,6 @@ def test_the_trainer_of_lightning_has_the_private_fields():
     from weir._prepared.lightning import PRIVATE_FIELDS
 
     assert operator.attrgetter(*PRIVATE_FIELDS)(lightning.Trainer(logger=False))
-    assert lightning.pytorch.callbacks.ModelCheckpoint(every_n_train_steps=3)._every_n_train_steps == 3
+    assert (
+        lightning.pytorch.callbacks.ModelCheckpoint(every_n_train_steps=3)._every_n_train_steps == 3
+    )

@@ -178,7 +178,10 @@ class Callback(transformers.TrainerCallback):
 
     def _warn_of_local_decisions(self, trainer: transformers.Trainer) -> None:
         warn_of_early_stopping(trainer.callback_handler.callbacks, self._run.clients)
-        if trainer.args.load_best_model_at_end and self._run._rules in semantics.UNLOADED_CHECKPOINTS:
+        if (
+            trainer.args.load_best_model_at_end
+            and self._run._rules in semantics.UNLOADED_CHECKPOINTS
+        ):
             _warn_of_unloaded_model()
 
     def _wrap_training_step(self, trainer: transformers.Trainer) -> None:

@@ -99,7 +99,7 @@ class Loader:
         return iter(self._loader) if self._loop is None else self._loop.iterate()
 
     def __len__(self) -> int:
-        """Returns the batches of an epoch. After its loop, they are those that this machine took."""
+        """Returns the batches of an epoch, or after its loop those that this machine took."""
         taken = None if self._loop is None else self._loop.taken_batches
         return len(self._loader) if taken is None else taken
 

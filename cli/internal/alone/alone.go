@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/cli/internal/display"
 	"weir/internal/json"
 	"weir/problem"
 	"weir/record"
@@ -33,7 +34,7 @@ type Outcome struct {
 // Runner runs a script with the given variables, and returns the file whose path it has put into the variable resultFile.
 type Runner func(env []string, resultFile string, output io.Writer) ([]byte, error)
 
-// Run runs a script alone. It has the seeds of the run in dir, so that it splits its data alike.
+// Run runs a script alone, with its log in dir. It has the run's seed, so that it splits its data alike.
 func Run(dir string, seed uint64, run Runner) (Outcome, error) {
 	o := Outcome{log: filepath.Join(dir, LogFile)}
 	output, err := os.Create(o.log)
@@ -51,10 +52,23 @@ func Run(dir string, seed uint64, run Runner) (Outcome, error) {
 		err = json.Unmarshal(text, &result)
 	}
 	if err != nil {
-		return o, fmt.Errorf("the script alone has failed: %w; its output is in %s", err, o.log)
+		lines := strings.Join(readLastLines(o.log, shownErrorLines), "\n  ")
+		return o, fmt.Errorf("the script alone has failed: %w. Its last lines:\n  %s", err, lines)
 	}
 	o.TrainingSeconds, o.Evaluations = result.Seconds, result.Evaluations
 	return o, nil
+}
+
+// CopyLog copies the script's output into a run's folder, if the script has run.
+func (o Outcome) CopyLog(dir string) error {
+	if o.log == "" {
+		return nil
+	}
+	text, err := os.ReadFile(o.log)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, LogFile), text, 0o666)
 }
 
 // NewOutcome returns the outcome of a run, without its total time. log is the output of one of its scripts.
@@ -129,7 +143,7 @@ func readLastLines(path string, count int) (lines []string) {
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
 		if line = line[strings.LastIndex(line, "\r")+1:]; line != "" && !strings.HasPrefix(line, "warning: ") {
-			lines = append(lines, line)
+			lines = append(lines, display.ReplaceUnprintable(line))
 		}
 	}
 	return lines[max(0, len(lines)-count):]

@@ -15,8 +15,9 @@ import (
 const (
 	// maxMetricLoss is by how much a run's best metric may be worse than the script's, and still count as the same result.
 	// Two seeds of one script differ by about that.
-	maxMetricLoss = 0.02
-	shownLines    = 3
+	maxMetricLoss   = 0.02
+	shownLines      = 3
+	shownErrorLines = 12
 )
 
 // Compare returns the lines that compare a run with its script alone, and say whether the machines have paid.
@@ -47,7 +48,7 @@ func Compare(l *record.Loaded, baseline, run Outcome) []string {
 		for _, o := range []Outcome{baseline, run} {
 			lines = append(lines, "last lines, "+o.Name+":")
 			for _, line := range readLastLines(o.log, shownLines) {
-				lines = append(lines, "  "+display.ReplaceUnprintable(line))
+				lines = append(lines, "  "+line)
 			}
 		}
 	}

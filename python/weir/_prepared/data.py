@@ -52,7 +52,7 @@ def describe_data(loader: Any) -> dict[str, Any]:
             "weir.prepare needs a DataLoader whose data set has a length and indices: "
             "for a stream, or for batches of your own, use weir.join"
         )
-    owners = [*_with_samplers(loader), dataset]
+    owners: list[Any] = [*_with_samplers(loader), dataset]
     while (inner := getattr(owners[-1], "dataset", None)) is not None:  # a subset of a subset
         owners.append(inner)
     checksum = 0

@@ -101,7 +101,9 @@ class TimelineCallback(transformers.TrainerCallback):
         exchange = self.timeline.start(boundaries, data, keep, metrics=self._metrics)
         exchange.requests.tokenizer = getattr(trainer, "processing_class", None)
         # Sites that share a file system would delete each other's checkpoints.
-        args.output_dir = str(self._site.folder / os.path.basename(os.path.abspath(args.output_dir)))
+        args.output_dir = str(
+            self._site.folder / os.path.basename(os.path.abspath(args.output_dir))
+        )
 
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         """Runs before the trainer's own callback, which decides by the step."""
@@ -144,7 +146,9 @@ class TimelineCallback(transformers.TrainerCallback):
         if self._is_first_step:  # the process may have begun at any step
             self._is_first_step = False
             self._set_step(timeline.position - timeline.is_last_step * timeline.steps.is_dry)
-            trainer._globalstep_last_logged = trainer._initial_global_step = trainer.state.global_step
+            trainer._globalstep_last_logged = trainer._initial_global_step = (
+                trainer.state.global_step
+            )
         if timeline.is_last_step and timeline.boundary % self._epoch_steps == 0:
             count = self._last_step_batches
         self._loss_before_step = trainer._tr_loss.clone()

@@ -59,9 +59,15 @@ class TimelineHooks:
     def on_train_start(self, trainer: Any, module: Any) -> None:
         """Describes the trainer to weir."""
         if self._fetcher is not None:
-            raise UnsupportedError(f"weir.lightning.prepare trains once: for stages, {_USE_CALLBACK}")
+            raise UnsupportedError(
+                f"weir.lightning.prepare trains once: for stages, {_USE_CALLBACK}"
+            )
         _check_trainer(trainer, module)
-        loop, optimizer, configs = trainer.fit_loop, trainer.optimizers[0], trainer.lr_scheduler_configs
+        loop, optimizer, configs = (
+            trainer.fit_loop,
+            trainer.optimizers[0],
+            trainer.lr_scheduler_configs,
+        )
         loader = loop._combined_loader.flattened[0]
         data, boundaries = describe_data(loader), _find_boundaries(trainer)
         batches = open_batches(loader, self._site.client, loop._combined_loader)
@@ -160,7 +166,9 @@ class _Fetcher:
     def _set_counters(self, steps: int, epoch: int) -> None:
         """Gives the loop the counts that it has alone after some steps, within an epoch."""
         trainer, loop = self._trainer, self._loop.epoch_loop
-        in_epoch = (steps - epoch * self.timeline.boundaries.epoch) * trainer.accumulate_grad_batches
+        in_epoch = (
+            steps - epoch * self.timeline.boundaries.epoch
+        ) * trainer.accumulate_grad_batches
         batches = min(in_epoch, trainer.num_training_batches)
         progress = loop.batch_progress
         counts = {"current": batches, "total": epoch * trainer.num_training_batches + batches}
@@ -250,7 +258,11 @@ def _check_trainer(trainer: Any, module: Any) -> None:
             c.interval == "step" and (c.frequency != 1 or c.reduce_on_plateau) for c in configs
         ),
     }
-    for name in ("StochasticWeightAveraging", "GradientAccumulationScheduler", "BackboneFinetuning"):
+    for name in (
+        "StochasticWeightAveraging",
+        "GradientAccumulationScheduler",
+        "BackboneFinetuning",
+    ):
         unsupported[name] = name in callbacks
     for what in (what for what, is_used in unsupported.items() if is_used):
         raise UnsupportedError(f"weir.lightning.prepare does not support {what}: {_USE_CALLBACK}")

@@ -46,7 +46,9 @@ class Loop:
     def run_epochs(self, count: int, frame: FrameType) -> Iterator[int]:
         """Yields the epoch that the run is in, until it ends."""
         timeline, batches = self.timeline, len(self._loader)
-        steps = _require_positive("loader.epochs", count) * _require_positive("len(loader)", batches)
+        steps = _require_positive("loader.epochs", count) * _require_positive(
+            "len(loader)", batches
+        )
         self._start(Boundaries(steps, batches, counts_batches=True), frame, can_skip=False)
         while timeline.begin_stretch():
             self._is_in_epoch, self.taken_batches = True, None
@@ -59,7 +61,9 @@ class Loop:
         if operator.index(every) < 0 or every == 1:
             raise UnsupportedError(f"loader.steps: every is {every}: must be at least 2")
         intervals = (int(every),) if every else ()
-        self._start(Boundaries(_require_positive("loader.steps", count), intervals=intervals), frame)
+        self._start(
+            Boundaries(_require_positive("loader.steps", count), intervals=intervals), frame
+        )
         while timeline.begin_stretch():
             timeline.begin_step()
             before, is_last = timeline.steps.count, timeline.is_last_step

@@ -1,4 +1,4 @@
-"""Gives all processes of a prepared script one seed, so that an unseeded split of the data agrees."""
+"""Gives all processes of a prepared script one seed, so that an unseeded split agrees."""
 
 from __future__ import annotations
 

@@ -57,7 +57,8 @@ class SkippedSteps:
         self._bad_batches = 0 if is_finite else self._bad_batches + _LOSS_CHECK_INTERVAL
         if self._bad_batches == _MAX_SKIPPED_STEPS:
             self._warn(
-                f"the script has skipped {self._batches} batches in a row, and its loss is not finite",
+                f"the script has skipped {self._batches} batches in a row, "
+                "and its loss is not finite",
                 "check its data and its learning rate",
             )
 
