@@ -11,14 +11,10 @@ import (
 	"go.uber.org/zap"
 
 	"weir/coordinator/quorum"
-	"weir/internal/finding"
 	"weir/ledger"
 	"weir/replica"
 	"weir/report"
 )
-
-// SettingsLogName names the logger of warnings about a setting that is harming the run.
-const SettingsLogName = "settings"
 
 // Apply implements raft.FSM. It applies one committed raft entry, which holds a batch of entries.
 func (n *node[T]) Apply(l *raft.Log) any {
@@ -116,11 +112,7 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 		}
 	}
 	for _, f := range n.state.Journal.TakeNewFindings() {
-		log := n.log
-		if f.Kind == finding.ShortWindow {
-			log = log.Named(SettingsLogName)
-		}
-		log.Warn(f.String())
+		n.log.Warn(f.String())
 	}
 	if l := n.leader.Load(); l != nil {
 		if e.Version != nil || e.Opened || e.Decision != nil && e.Decision.Stopped != "" {

@@ -51,7 +51,6 @@ type Effect struct {
 	Digest    *Digest
 	Finished  bool
 	Evaluated uint64 // the version that an Evaluation entry belongs to
-	Warning   string // the first new warning, or ""; Journal.TakeNewFindings has them all
 	Fell      int64  // nanoseconds by which the command's time went backwards; 0 from a correct leader
 }
 
@@ -95,16 +94,6 @@ func (s *State[T]) ApplyLogged(entry Logged, onEffect func(*Effect) error) error
 		return err
 	}
 	s.Entries++
-	known := len(s.Journal.Warnings)
-	return s.applyOpenedEntry(entry, k, b, func(e *Effect) error {
-		if warnings := s.Journal.Warnings; len(warnings) > known {
-			e.Warning, known = warnings[known], len(warnings)
-		}
-		return onEffect(e)
-	})
-}
-
-func (s *State[T]) applyOpenedEntry(entry Logged, k Kind, b []byte, onEffect func(*Effect) error) error {
 	switch {
 	case k == CombinedEntry:
 		return s.applyResultChunk(b, onEffect)
