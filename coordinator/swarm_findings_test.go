@@ -51,7 +51,9 @@ func (s *swarmLab) keepHanging() error {
 	pollUntil(stallTimeout, func() bool {
 		n := s.findStatus(s.findLeader())
 		open = findStandstill(n).Subject.Name
-		return open != "" || n != nil && n.nodeStatus().Finished || s.plan.Exits && s.readStatus().Stopped != ""
+		// A lost message may hold up the run before it has called the program, and the status then names that first.
+		isEarlier := s.plan.Lossy && !slices.Contains(hangingPrograms[s.plan.Hang], open) && open != "wait"
+		return open != "" && !isEarlier || n != nil && n.nodeStatus().Finished || s.plan.Exits && s.readStatus().Stopped != ""
 	})
 	if open == "" || open == "wait" || open == "start" { // watchStatus checks that a standstill is named at all
 		return nil
