@@ -48,8 +48,9 @@ func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if c.Name+c.Data+c.Hostfile != "" || c.GPUs != 0 || c.Port != 0 || len(c.Env)+len(c.Secret)+len(c.Setup) > 0 ||
-		slices.ContainsFunc(c.Machines, func(m string) bool { return strings.Contains(m, "=") }) {
+	hasLaunchFlags := c.Name+c.Data+c.Hostfile != "" || c.GPUs != 0 || c.Port != 0 || len(c.Env)+len(c.Secret)+len(c.Setup) > 0
+	hasAddresses := slices.ContainsFunc(c.Machines, func(m string) bool { return strings.Contains(m, "=") })
+	if hasLaunchFlags || hasAddresses {
 		return c.writeLaunch(term, machines)
 	}
 	if err := c.writeScriptFiles(term, machines); err != nil || c.Out != "" {

@@ -124,7 +124,8 @@ func (t *groupTable[T]) addOfferLocked(s *replica.State[T], g *group[T], index i
 		g.voidReason = otherListReason
 	default:
 		isFirst := r.offers[index].Key == nil
-		if r.offers[index] = o.Offer; r.hasAllOffers() {
+		r.offers[index] = o.Offer
+		if r.hasAllOffers() {
 			t.clientsToNotify[g.client] = true
 		}
 		return isFirst
@@ -248,7 +249,8 @@ func (l *leader[T]) failGroupRound(ctx context.Context, g *group[T], m *maskedMe
 		return nil
 	}
 	u := l.groups.newUpdate(g)
-	if u.rejectionReason = ledger.NotFinite; m.report.Failure != "" {
+	u.rejectionReason = ledger.NotFinite
+	if m.report.Failure != "" {
 		u.trainerError = problem.Brief(m.host.name + ": " + m.report.Failure)
 	}
 	return l.updateQueue.handleUpdate(ctx, u)
@@ -274,7 +276,8 @@ func (l *leader[T]) proposeGroupSum(ctx context.Context, g *group[T], codec *com
 		return l.updateQueue.handleUpdate(ctx, u)
 	}
 	u.report = mergeGroupReports(r.reports)
-	if u.report.Norm, u.report.Contraction = stats.Norm, stats.Contraction; sizedLater {
+	u.report.Norm, u.report.Contraction = stats.Norm, stats.Contraction
+	if sizedLater {
 		u.report.Size = int(min(r.list.Total, maxGroupSize))
 	}
 	buffer := new(memoryBuffer)

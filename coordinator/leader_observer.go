@@ -78,7 +78,8 @@ func (o *machineObserver[T]) observeHostLocked(client uint32) {
 // the lease clock while the run is in progress, and a last time when isFinal is set.
 func (o *machineObserver[T]) observeMachinesLocked(isFinal bool) {
 	now, ledger := o.sessions.leaseClock.now, o.stateLocked().Ledger
-	if !isFinal && (now == o.lastCheck || ledger.Stopped() != "") || !ledger.Started() || !o.recordsMachinesLocked() {
+	isDue := isFinal || now != o.lastCheck && ledger.Stopped() == ""
+	if !isDue || !ledger.Started() || !o.recordsMachinesLocked() {
 		return
 	}
 	o.lastCheck = now

@@ -64,7 +64,8 @@ const initialTaskTimeout = 30 * time.Second
 // cancelInitialModel stops accepting frames of the initial model once a stop is proposed. The last
 // frame would create a new ledger that does not know about the stop.
 func (t *taskScheduler[T]) cancelInitialModel() {
-	if t.initialModelDone = true; t.Describe {
+	t.initialModelDone = true
+	if t.Describe {
 		t.Task, t.assignees = protocol.Task{}, nil
 	}
 }
@@ -270,7 +271,8 @@ func (t *taskScheduler[T]) handleResult(ctx context.Context, worker string, r *p
 // measured.
 func (t *taskScheduler[T]) handleFailedEvaluation(ctx context.Context, w *workerSession, why string) error {
 	t.log.Error("evaluation failed", zap.String("worker", w.name), zap.String("why", why))
-	if t.assignees[w] = (&protocol.Result{Failure: why}); t.isPartial(&t.cfg.Run) {
+	t.assignees[w] = &protocol.Result{Failure: why}
+	if t.isPartial(&t.cfg.Run) {
 		return t.mergeEvaluationResults(ctx)
 	}
 	t.assignees[w] = nil
@@ -346,7 +348,8 @@ func (t *taskScheduler[T]) resumeInitialModel(ctx context.Context, p *problem.De
 	var frames int
 	var values []T
 	t.loop.withLockedState(func(s *replica.State[T]) { frames, values = s.PartialModel(p) })
-	if t.initialModelFrames = frames; frames > 0 {
+	t.initialModelFrames = frames
+	if frames > 0 {
 		t.log.Info("resuming the initial model", zap.Int("frame", frames), zap.Int("of", t.initialModelCodec.Fragments()))
 	}
 	reply.Received, reply.Sum = frames, protocol.ChecksumValues(values)

@@ -261,7 +261,8 @@ func (q *updateQueue[T]) acknowledgeHeldUpdates() {
 	if now.Before(a.nextCheckTime) {
 		return
 	}
-	if a.nextCheckTime = now.Add(heldUpdateCheckInterval); a.nextAckTimes == nil {
+	a.nextCheckTime = now.Add(heldUpdateCheckInterval)
+	if a.nextAckTimes == nil {
 		a.nextAckTimes = map[clientRound]time.Time{}
 	}
 	notes := map[*workerSession][]protocol.Note{}
@@ -339,7 +340,10 @@ func (q *updateQueue[T]) takeNextEvent() (u *update, tick bool, now int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	s := q.loop.processEventsLocked()
-	if !s.Ledger.Started() || s.Ledger.Stopped() != "" || s.Journal.Awaits() || s.Waits() || s.Ledger.AwaitsSelection() {
+	if !s.Ledger.Started() || s.Ledger.Stopped() != "" {
+		return nil, false, 0
+	}
+	if s.Journal.Awaits() || s.Waits() || s.Ledger.AwaitsSelection() {
 		return nil, false, 0
 	}
 	if _, isDue := s.FindDueArrival(); isDue {

@@ -34,8 +34,9 @@ func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message
 	}
 	return func(m transport.Message) {
 		h := new(protocol.Hello)
-		if len(m.Data) > maxBytes || protocol.Decode(m.Data, h) != nil || !n.joinPolicy.isSentBy(m, h.Worker) ||
-			h.Process == "" || transport.Token(h.Process) != h.Process {
+		isDecoded := len(m.Data) <= maxBytes && protocol.Decode(m.Data, h) == nil
+		namesProcess := isDecoded && h.Process != "" && transport.Token(h.Process) == h.Process
+		if !namesProcess || !n.joinPolicy.isSentBy(m, h.Worker) {
 			n.rateLimiter.rejectMessage(m.Sender(), "malformed hello", invalidMessageTokenCost+float64(len(m.Data))/uselessBytesPerToken)
 			return
 		}
@@ -306,7 +307,8 @@ func (l *leader[T]) checkOverdueRounds() {
 		clientState := s.Ledger.Standing(l.sessions.lastCheckedClient)
 		host := l.sessions.clientHosts.get(l.sessions.lastCheckedClient)
 		hasArrived := l.updateQueue.hasUpdate(l.sessions.lastCheckedClient, clientState.Seq)
-		if !clientState.Awaited || hasArrived || host == nil || s.Ledger.Stopped() != "" || l.attendance.isPaused() {
+		isAtWorker := clientState.Awaited && !hasArrived && host != nil
+		if !isAtWorker || s.Ledger.Stopped() != "" || l.attendance.isPaused() {
 			l.n.alarms.ClearHungAlarm(l.sessions.lastCheckedClient)
 			continue
 		}

@@ -303,7 +303,8 @@ func (n *node[T]) serve(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	if n.startTerm = n.quorum.ReadStoredTerm(); n.logRecorder != nil {
+	n.startTerm = n.quorum.ReadStoredTerm()
+	if n.logRecorder != nil {
 		n.logRecorder.Format = n.quorum.Format()
 	}
 	start := func() error { return n.recoverPanic(func() error { return n.quorum.Start(n) }) }
@@ -396,8 +397,8 @@ func (n *node[T]) keepServingAfterRun(ctx context.Context) {
 			}
 		}
 		elapsed := time.Since(startTime)
-		if elapsed >= minTime && (n.cfg.HTTP == nil || len(finished) == len(members) && allTrue(finished)) ||
-			elapsed >= maxServeTimeAfterRun {
+		havePeersFinished := n.cfg.HTTP == nil || len(finished) == len(members) && allTrue(finished)
+		if elapsed >= minTime && havePeersFinished || elapsed >= maxServeTimeAfterRun {
 			return
 		}
 	}

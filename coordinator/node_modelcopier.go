@@ -159,7 +159,8 @@ func (c *modelCopier) download(ctx context.Context, from quorum.Member, m record
 		if err != nil || int64(len(part)) < q.Size {
 			return err
 		}
-		if q.Offset += q.Size; time.Since(began) < time.Second {
+		q.Offset += q.Size
+		if time.Since(began) < time.Second {
 			q.Size = min(2*q.Size, maxModelPartBytes)
 		}
 	}

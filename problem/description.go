@@ -343,8 +343,9 @@ func (d *Description) Difference(run *Description) string {
 	if d.CanOverlap != run.CanOverlap {
 		return "only some of the trainers follow local.overlap: auto: use the same script and the same package weir on all machines"
 	}
-	if d.SizedLater != run.SizedLater || !private && !slices.Equal(d.Samples, run.Samples) ||
-		!(d.OpenMetrics && run.OpenMetrics) && !slices.Equal(d.Measures, run.Measures) {
+	hasSameClients := d.SizedLater == run.SizedLater && (private || slices.Equal(d.Samples, run.Samples))
+	hasSameMetrics := d.OpenMetrics && run.OpenMetrics || slices.Equal(d.Measures, run.Measures)
+	if !hasSameClients || !hasSameMetrics {
 		return "the local clients or declared metrics differ from the run's"
 	}
 	return ""

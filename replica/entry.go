@@ -194,7 +194,8 @@ func DecodeAdmission(b []byte) (a Admission, err error) {
 	}
 	r, c := wire.Reader{Rest: b}, &a.Command
 	var metrics problem.Metrics
-	if a.Before = r.Uint32(); a.Before&hasMetricsFlag != 0 {
+	a.Before = r.Uint32()
+	if a.Before&hasMetricsFlag != 0 {
 		a.Before &^= hasMetricsFlag
 		for range r.Byte() {
 			metrics = append(metrics, readMetric(&r))

@@ -125,7 +125,9 @@ func (d *progressDecision[T]) findRestartWait() *Wait {
 		standing := d.run.FindStanding(id)
 		at, wasStopped := d.run.Journal.Standings.StoppedAt[id]
 		wasStopped = wasStopped && lastVersionTime < toSeconds(at+protocol.RestartTimeout)
-		if standing == Present || standing == Absent && wasStopped || standing == Finished && d.run.config.Evaluate.By == "clients" {
+		isRestarting := standing == Absent && wasStopped
+		stillEvaluates := standing == Finished && d.run.config.Evaluate.By == "clients"
+		if standing == Present || isRestarting || stillEvaluates {
 			awaited = append(awaited, id)
 		}
 	}
@@ -171,7 +173,8 @@ func (d *progressDecision[T]) decideWithoutRounds() Progress {
 	if !hasFinished { // finished scripts do not wait for a site that has never joined
 		mayReturn = append(mayReturn, clients[Expected]...)
 	}
-	if l.AwaitsSelection() && hasPresent || l.WillCommitByTime() && (hasPresent || !hasFinished || len(mayReturn) > 0) {
+	haveAllFinished := hasFinished && !hasPresent && len(mayReturn) == 0
+	if l.AwaitsSelection() && hasPresent || l.WillCommitByTime() && !haveAllFinished {
 		return Progress{}
 	}
 	if len(mayReturn) > 0 {

@@ -237,7 +237,8 @@ func (r *Run[T]) aggregationBias() record.Bias {
 func (r *Run[T]) dataSharesOfAllClients() []float64 {
 	shares, total, known := make([]float64, r.CountClients()), 0.0, 0.0
 	for i := range shares {
-		if shares[i] = r.Ledger.Samples(uint32(i)); shares[i] == 0 && r.Problem != nil && i < len(r.Problem.Samples) {
+		shares[i] = r.Ledger.Samples(uint32(i))
+		if shares[i] == 0 && r.Problem != nil && i < len(r.Problem.Samples) {
 			shares[i] = float64(r.Problem.Samples[i])
 		}
 		total, known = total+shares[i], known+min(1, shares[i])

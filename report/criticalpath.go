@@ -181,7 +181,8 @@ func criticalPathComparison(c Comparison) section {
 					sum, n = sum+of(w), n+1
 				}
 			}
-			if cells[i].Text = missingValueText; n > 0 {
+			cells[i].Text = missingValueText
+			if n > 0 {
 				cells[i] = cell{Text: chart.Percent(sum / n), Bar: int(100 * sum / n), Color: color}
 				shown = shown || sum/n >= 0.005
 			}

@@ -149,8 +149,9 @@ func NodeTable(nodes []record.Node) [][]string {
 // nodes, and every election but the first.
 func SelectIncidents(events []record.Event) (all []record.Event) {
 	for i, e := range events {
-		if e.Kind == record.AlarmRaised || e.Kind == record.WorkerLost || e.Kind == record.NodeLost ||
-			e.Kind == record.LeaderElected && i > 0 {
+		isLoss := e.Kind == record.WorkerLost || e.Kind == record.NodeLost
+		isLaterElection := e.Kind == record.LeaderElected && i > 0
+		if e.Kind == record.AlarmRaised || isLoss || isLaterElection {
 			all = append(all, e)
 		}
 	}

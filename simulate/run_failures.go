@@ -76,7 +76,8 @@ func (r *run[T]) trackRefusedUpdates(d *ledger.Decision) bool {
 	if d.Reason != ledger.TooLarge {
 		return false
 	}
-	if r.refusals.count++; r.refusals.count == 1 {
+	r.refusals.count++
+	if r.refusals.count == 1 {
 		r.refusals.firstRefusalTime = r.timeline.now
 	}
 	return r.refusals.count%(maxRefusalsPerClient*r.config.InFlight()) == 0 &&
@@ -182,7 +183,8 @@ func (r *run[T]) applyDueCommand() (bool, error) {
 	if why := replica.Failed(c.Why); why != "" {
 		return false, errors.New(why)
 	}
-	if c.Time = r.timeline.now; c.Kind == 0 {
+	c.Time = r.timeline.now
+	if c.Kind == 0 {
 		return false, nil
 	}
 	return true, r.applyAndExecute(c)

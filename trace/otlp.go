@@ -204,7 +204,8 @@ func (s *spanExporter) addSpan(trace, parent, id, name string, from, until int64
 		b = appendExtra(b)
 	}
 	s.batch = appendBytes(s.batch, fieldScopeSpan, b)
-	if s.pendingSpans++; len(s.batch) >= batchSizeBytes {
+	s.pendingSpans++
+	if len(s.batch) >= batchSizeBytes {
 		s.flush()
 	}
 }

@@ -175,8 +175,8 @@ func (p *pool) acquireSlot(ctx context.Context, r *request) (*session, int, erro
 		}
 		var best *session
 		for _, s := range p.sessions {
-			if s.ready && s.busySlots < s.slotCount && (best == nil || s.busySlots < best.busySlots) &&
-				(!needsOwnProcess || s.number == r.Client) {
+			canServe := s.ready && s.busySlots < s.slotCount && (!needsOwnProcess || s.number == r.Client)
+			if canServe && (best == nil || s.busySlots < best.busySlots) {
 				best = s
 			}
 		}
@@ -302,7 +302,8 @@ func (p *pool) callWithRetry(ctx context.Context, r request, state []byte, fill 
 		if s.slots[i].requestSeq != s.requestSeqAtExit {
 			continue
 		}
-		if failures++; failures > p.config.Retries || p.recordCrash(r.Op) {
+		failures++
+		if failures > p.config.Retries || p.recordCrash(r.Op) {
 			if failures > 1 {
 				return fmt.Errorf("after %d attempts: %w", failures, err)
 			}

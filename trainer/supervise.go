@@ -46,7 +46,8 @@ func (p *pool) superviseProcess(number int) {
 		}
 		cannotStart := p.isUndescribed() && (s == nil || !s.killed) // the program itself cannot start
 		delay, shouldRetry := baseRestartDelay<<failures>>1, !cannotStart && exitErr.retryable && failures <= p.config.Retries
-		if !shouldRetry && p.config.BacksOff && hasTrained && failures > 0 && exitErr.mayPass() {
+		hasStoppedStarting := hasTrained && failures > 0
+		if !shouldRetry && p.config.BacksOff && hasStoppedStarting && exitErr.mayPass() {
 			delay, shouldRetry = backoff.RecordFailure(time.Now())
 			p.markFailingStart(number)
 			p.warnOnce(finding.New(finding.Restarting, nil).Quoting(problem.Brief(exitErr.Error())))

@@ -43,7 +43,8 @@ func (from *downloadSource) newPieceRequest(p protocol.Part) pieceRequest {
 	if s == nil {
 		return r
 	}
-	if r.node = s.picker.pickNode(s.router); r.node == nil {
+	r.node = s.picker.pickNode(s.router)
+	if r.node == nil {
 		return r
 	}
 	r.conn = r.node.conn

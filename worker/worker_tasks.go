@@ -35,7 +35,8 @@ func (w *worker[T]) startTask(t protocol.Task) {
 	if t == (protocol.Task{}) {
 		return
 	}
-	if w.tasks.current = t; w.tasks.running != (protocol.Task{}) {
+	w.tasks.current = t
+	if w.tasks.running != (protocol.Task{}) {
 		return
 	}
 	var base *modelVersion[T]
@@ -270,7 +271,8 @@ func (a *taskJob[T]) measureModel(ctx context.Context, x []T) (err error) {
 		}
 		sum := problem.SumOf(all)
 		a.result.Metrics, a.result.Samples = sum.Mean(), sum.Weights()
-		if a.result.Clients = all; len(protocol.Encode(all)) > protocol.MaxMessage/2 {
+		a.result.Clients = all
+		if len(protocol.Encode(all)) > protocol.MaxMessage/2 {
 			a.result.Clients = nil
 			a.cfg.Log.Warn("this worker has too many clients to record per-client metrics; spread them over more workers")
 		}

@@ -100,7 +100,8 @@ func (s *Server) discardLog() (err error) {
 	if s.storage = (storage{}); err == nil {
 		err = s.openStorage()
 	}
-	if m.closed = err != nil; m.closed {
+	m.closed = err != nil
+	if m.closed {
 		return err
 	}
 	m.storage, m.self, m.hasLog, m.runStarted = s.storage, newIdentity(s.cfg.Node, s.cfg.Formats.Newest), false, false

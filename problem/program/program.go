@@ -82,7 +82,8 @@ func buildTrainerRunInfo(r *problem.Run) trainer.RunInfo {
 	if r.Schedule != nil {
 		run.LR = r.LearningRate().Of
 	}
-	if run.CallsCombine, run.CallsSelect = r.CallsCombine, r.CallsSelect; len(r.SelectionArgs) > 0 {
+	run.CallsCombine, run.CallsSelect = r.CallsCombine, r.CallsSelect
+	if len(r.SelectionArgs) > 0 {
 		run.SelectionArgs = json.PreserveFloats(r.SelectionArgs)
 	}
 	if len(r.AggregationArgs) > 0 {
@@ -117,7 +118,8 @@ func configurePreparedScript(t *trainer.Config, c *Config, r *problem.Run) {
 
 func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run) (any, error) {
 	run := buildTrainerRunInfo(r)
-	if run.OwnData, run.MustValidate = r.OwnData, r.MustValidate; r.OwnData {
+	run.OwnData, run.MustValidate = r.OwnData, r.MustValidate
+	if r.OwnData {
 		run.Hosted = r.Hosted
 	}
 	run.Args, run.MustOverlap = json.PreserveFloats(c.Args), r.Local.Overlap > 0

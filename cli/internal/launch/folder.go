@@ -159,7 +159,8 @@ func Create(dir string, s Spec, p Plan, project Project, write func(*Launch, Pro
 		}
 		// No machine has anything of such a launch, which may have come unasked with the files for scripts/cluster.
 		if old.Traits().NamesMachines && !old.HasSubmission() {
-			if l.ID = old.ID; s.Traits().Subject == Site {
+			l.ID = old.ID
+			if s.Traits().Subject == Site {
 				l.ID = siteID
 			}
 			if err := old.removeOwnFiles(); err != nil {
@@ -179,7 +180,8 @@ func Create(dir string, s Spec, p Plan, project Project, write func(*Launch, Pro
 		l.ID = old.ID
 		return l, l.writeFiles(project, write)
 	}
-	if l.ID = fmt.Sprintf("%.4x", sha256.Sum256([]byte(rand.Text()))); s.Traits().Subject == Site {
+	l.ID = fmt.Sprintf("%.4x", sha256.Sum256([]byte(rand.Text())))
+	if s.Traits().Subject == Site {
 		l.ID = siteID
 	}
 	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o777), os.MkdirAll(dir, 0o700)); err != nil {

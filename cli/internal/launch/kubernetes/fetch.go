@@ -199,7 +199,8 @@ func (k *backend) fetchLogs(ctx context.Context, o observation, dir string) erro
 			continue
 		}
 		copied := k.copiedLogBytes[p.Metadata.UID]
-		if k.copiedLogBytes[p.Metadata.UID] = out.Len(); copied <= out.Len() { // a shorter log is a new one
+		k.copiedLogBytes[p.Metadata.UID] = out.Len()
+		if copied <= out.Len() { // a shorter log is a new one
 			out.Next(copied)
 		}
 		err = errors.Join(err, launch.AppendLog(dir, name, func(w io.Writer, _ int64) error {

@@ -104,7 +104,8 @@ func (j Job) readStatus(ctx context.Context) *web.Status {
 func (s *backend) Observe(ctx context.Context) (state launch.State, err error) {
 	state.Status = s.readStatus(ctx)
 	if evidence, now := fmt.Sprint(s.readSignals(), state.Status == nil), time.Now(); !s.queue.isFresh(evidence, now) {
-		if s.queue.askedAt = now; evidence != s.queue.evidence {
+		s.queue.askedAt = now
+		if evidence != s.queue.evidence {
 			s.queue.evidence, s.queue.changedAt = evidence, now
 		}
 		if s.queue.jobs, err = s.listJobs(ctx); err != nil {

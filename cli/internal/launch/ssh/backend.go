@@ -219,7 +219,8 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 	stuckTime := s.stuck.measureDuration(isStuck || isIdle)
 	switch failure := in.findInPhases(phaseFailed); {
 	case hasEnded && (isIdle || lingerTime > lingerTimeout):
-		if state.Stage = launch.Finished; in.hasBrokenWorker() && !in.hasRunFailed() { // the record says why a run has failed
+		state.Stage = launch.Finished
+		if in.hasBrokenWorker() && !in.hasRunFailed() { // the record says why a run has failed
 			state.Stage, state.Why = launch.Failed, failure.Error()
 		}
 	case hasEnded || state.Status != nil && state.Status.Stopped != "":
@@ -358,7 +359,8 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 		return err
 	}
 	before := s.Plan.Workers
-	if *s.Launch = *resized; s.HasClientPerSlot() {
+	*s.Launch = *resized
+	if s.HasClientPerSlot() {
 		s.retireClients(ctx, before)
 	}
 	return s.replaceLostNodes(ctx)
@@ -372,7 +374,8 @@ func (s *backend) planMachines(r launch.Resize) (*launch.Launch, []launch.Move, 
 	grown, names := *s.Launch, s.listWorkerIDs()
 	findWorker := func(isPresent bool, name string) string {
 		for _, p := range selectRole((layout{&grown}).listHostProcesses(), workerRole) {
-			if slices.Contains(names, p.ID) == isPresent && (name == p.ID || name == p.Machine || name == "" && !isPresent) {
+			isMeant := name == p.ID || name == p.Machine || name == "" && !isPresent
+			if isMeant && slices.Contains(names, p.ID) == isPresent {
 				return p.ID
 			}
 		}
