@@ -380,6 +380,7 @@ func (n *node[T]) keepServingAfterRun(ctx context.Context) {
 		<-ctx.Done()
 		return
 	}
+	n.quorum.DelayReplacement(2 * web.PeerPollInterval) // the leader may exit one poll before this node
 	finished := map[string]bool{n.cfg.Node: true}
 	startTime := time.Now()
 	// Each worker asks for its last outcomes.

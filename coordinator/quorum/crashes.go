@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -20,7 +21,13 @@ type crashDetector struct {
 	membership *membership
 	filter     *electionFilter
 	history    *electionHistory
+	delay      *atomic.Int64 // a time.Duration
 }
+
+// DelayReplacement makes the server wait for d before it replaces a leader that has exited. Call it when all
+// servers are about to exit. Otherwise one may win an election just as its voters leave, and Close then
+// waits for its barrier until the leader's lease has expired.
+func (s *Server) DelayReplacement(d time.Duration) { s.replacementDelay.Store(int64(d)) }
 
 // maxLeaderProbes allows for a dying process, which closes its sockets one by one.
 const maxLeaderProbes = 10
@@ -39,6 +46,9 @@ func (d *crashDetector) runLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-d.membership.hangUps:
+		}
+		if delay := time.Duration(d.delay.Load()); delay > 0 {
+			sleepContext(ctx, delay)
 		}
 		term := d.raft.CurrentTerm()
 		if at, leader := d.raft.LeaderWithID(); leader != "" && d.isFollowerIn(term) && d.isLeaderGone(ctx, at, term) {

@@ -19,6 +19,24 @@ func TestFirstElectionDoesNotWaitForTheTimeout(t *testing.T) {
 	}
 }
 
+// Servers that are about to exit hold no election for a leader that exits first, unless they stay.
+func TestReplacementIsDelayed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const delay = minHeartbeatTimeout / 2
+		l := newTestCluster(t, 3)
+		defer l.close()
+		l.awaitAgreement(l.commitWords(1))
+		for _, p := range l.processes {
+			p.server.DelayReplacement(delay)
+		}
+		dead, began := l.awaitLeader(""), time.Now()
+		l.kill(dead)
+		if l.awaitLeader(dead); time.Since(began) < delay || time.Since(began) > delay+2*minElectionTime {
+			t.Errorf("the leader is replaced after %v", time.Since(began))
+		}
+	})
+}
+
 // Neither a round trip of a second nor a closed connection deposes a leader. Silence does.
 func TestSlowLeaderStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

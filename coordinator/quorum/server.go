@@ -73,6 +73,7 @@ type Server struct {
 	reloadMu              sync.Mutex // serialises changes of raft's configuration
 	elections             electionHistory
 	commits               commitHistory
+	replacementDelay      atomic.Int64   // see DelayReplacement
 	loops                 sync.WaitGroup // the pacemaker and the crash detector
 	stopLoops             func()         // nil until Start
 }
@@ -182,7 +183,7 @@ func (s *Server) Start(fsm raft.FSM) (err error) {
 			return fmt.Errorf("coordinator: bootstrapping the raft cluster: %w", err)
 		}
 	}
-	crashes := &crashDetector{r, s.membership, s.electionFilter, &s.elections}
+	crashes := &crashDetector{r, s.membership, s.electionFilter, &s.elections, &s.replacementDelay}
 	s.loops.Go(func() { crashes.runLoop(ctx) })
 	s.loops.Go(func() { s.runPacemaker(ctx) })
 	return s.membership.removeFolderID()
