@@ -75,7 +75,8 @@ func (l *leader[T]) listOpenWorkLocked(s *replica.State[T], wait *replica.Wait) 
 		e["open"], e["evaluation"], e["evaluated"] = "evaluation", "open", v.Number
 	}
 	isRunning := s.Ledger.Stopped() == ""
-	awaitsWork := wait == nil || slices.Contains([]replica.WaitCode{replica.WaitForRound, replica.WaitForWarmUp, replica.WaitForEvaluation}, wait.Code)
+	workCodes := []replica.WaitCode{replica.WaitForRound, replica.WaitForWarmUp, replica.WaitForEvaluation}
+	awaitsWork := wait == nil || slices.Contains(workCodes, wait.Code)
 	switch {
 	case wait != nil && wait.Code == replica.WaitForStart:
 		e["open"], e["awaited"] = "start", wait.DescribeAwaited()
@@ -90,11 +91,13 @@ func (l *leader[T]) listOpenWorkLocked(s *replica.State[T], wait *replica.Wait) 
 	case isRunning && s.Ledger.HasOpenRounds():
 		rounds := replica.Wait{Code: replica.WaitForRound}
 		for id := range uint32(s.Ledger.Clients()) {
-			if s.Ledger.Standing(id).Awaited {
+			if c := s.Ledger.Standing(id); c.Awaited && !l.updateQueue.hasUpdate(id, c.Seq) {
 				rounds.Clients = append(rounds.Clients, id)
 			}
 		}
-		e["open"], e["awaited"] = "rounds", s.DescribeWait(rounds, l.n.cfg.Workers).DescribeAwaited()
+		if len(rounds.Clients) > 0 {
+			e["open"], e["awaited"] = "rounds", s.DescribeWait(rounds, l.n.cfg.Workers).DescribeAwaited()
+		}
 	}
 	return e
 }

@@ -196,6 +196,9 @@ func (s *swarmLab) awaitAlarm(f swarmFault, alarm string) error {
 	}
 	if pollUntil(timeout, func() bool { return isNamed() || s.readStatus().Stopped != "" }); isNamed() {
 		s.outcomes = append(s.outcomes, "named: "+f.Kind)
+	} else if len(s.cfg.Clients.Durations) > 0 && findStandstill(leader).Subject.Name == "rounds" {
+		// With fixed durations, an earlier hang has held up the others' rounds too, which then seem usual to the alarm.
+		s.outcomes = append(s.outcomes, "named by a standstill: "+f.Kind)
 	} else if now := leader.clientStatuses()[f.Target]; s.readStatus().Stopped == "" && s.cfg.Staleness.Cutoff == 0 &&
 		before.State == web.Working && now.State == web.Working {
 		return fmt.Errorf("statements: %s is not named after %v: %+v", f.Kind, timeout, now)
