@@ -79,7 +79,8 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 		return "", "", err
 	}
 	count := launch.CountSlots(machines)
-	if ssh.Config, err = r.writeConfig(r.scratch, count, map[string]any{"maximum": count + maxAddedMachines}); err != nil {
+	clients := map[string]any{"maximum": count + maxAddedMachines, "concurrency": 0}
+	if ssh.Config, err = r.writeConfig(r.scratch, count, clients); err != nil {
 		return "", "", err
 	}
 	dir, out = filepath.Join(launch.DefaultParent, name), cmp.Or(r.Out, filepath.Join(runfolder.DefaultParent, name))
