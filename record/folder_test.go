@@ -2,6 +2,7 @@ package record
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
@@ -189,6 +190,13 @@ func TestReportedMetricsKeepTheirColumns(t *testing.T) {
 		if !strings.HasSuffix(lines[i], end) {
 			t.Errorf("line %d: %s: must end with %s", i+1, lines[i], end)
 		}
+	}
+	var reported []string
+	must(t, readRows(strings.NewReader(file(t, again, "updates.csv")), updateColumns, 10, func(u UpdateRow) {
+		reported = append(reported, fmt.Sprint(u.Reported))
+	}))
+	if got := strings.Join(reported, " "); got != "<nil> &[{loss 7}] &[{loss 9} {auc 8}]" {
+		t.Errorf("read %s", got)
 	}
 }
 
