@@ -47,14 +47,18 @@ func (s *swarmLab) keepHanging() error {
 		pollUntil(10*time.Second, func() bool { return s.readStatus().Version > 0 })
 		s.typo.hangs.Store(true)
 	}
-	var open string
+	open, isOver := "", false
 	pollUntil(stallTimeout, func() bool {
 		n := s.findStatus(s.findLeader())
 		open = findStandstill(n).Subject.Name
 		// A lost message may hold up the run before it has called the program, and the status then names that first.
 		isEarlier := s.plan.Lossy && !slices.Contains(hangingPrograms[s.plan.Hang], open) && open != "wait"
-		return open != "" && !isEarlier || n != nil && n.nodeStatus().Finished || s.plan.Exits && s.readStatus().Stopped != ""
+		isOver = n != nil && n.nodeStatus().Finished || s.plan.Exits && s.readStatus().Stopped != ""
+		return open != "" && !isEarlier || isOver
 	})
+	if isOver && s.plan.Lossy {
+		return nil
+	}
 	if open == "" || open == "wait" || open == "start" { // watchStatus checks that a standstill is named at all
 		return nil
 	}
@@ -141,6 +145,9 @@ func (s *swarmLab) watchStatus() (stop func() error) {
 	}
 }
 
+// maxSoundTransferSeconds bounds all transfers on a run's critical path, if each message takes a millisecond.
+const maxSoundTransferSeconds = 3
+
 // checkLinks checks that the report blames no sound link.
 func (s *swarmLab) checkLinks(r *record.Loaded) error {
 	analysis := causes.Analyse(r)
@@ -150,6 +157,9 @@ func (s *swarmLab) checkLinks(r *record.Loaded) error {
 	}
 	if phase := shares.Culprit.Phase; phase == causes.Upload.String() || phase == causes.Download.String() {
 		return fmt.Errorf("links: the report says that the run has waited for the phase %s: %+v", phase, shares.Phases)
+	}
+	if seconds := shares.Seconds * (shares.Phases[causes.Upload] + shares.Phases[causes.Download]); seconds > maxSoundTransferSeconds {
+		return fmt.Errorf("links: the report says that the run has waited %.3g of %.3g s for transfers: %+v", seconds, shares.Seconds, shares.Phases)
 	}
 	_, found := analysis.Diagnose(shares)
 	for _, f := range found {
