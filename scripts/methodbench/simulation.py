@@ -1,4 +1,4 @@
-"""One simulated run of a trainer on given machines, for few_sites.py and fine_tune.py."""
+"""One simulated run of a trainer on given machines, for few_sites.py and speedup.py."""
 
 import contextlib
 import csv
@@ -51,7 +51,9 @@ def describe_machines(
     ]
 
 
-def simulate(trainer: weir.Trainer, config: Config, machines: list[Config], metric: str) -> Outcome:
+def simulate(
+    trainer: weir.Trainer | None, config: Config, machines: list[Config], metric: str
+) -> Outcome:
     """A run that diverges has the curve up to that point, and then NaN."""
     clients = {"count": len(machines), "concurrency": len(machines), "file": "machines.yaml"}
     with tempfile.TemporaryDirectory() as folder:

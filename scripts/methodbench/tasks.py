@@ -1,10 +1,10 @@
-"""The tiny pretrained models of fine_tune.py, each with the data on which it is fine-tuned."""
+"""The tiny models of speedup.py, each with the data on which it is trained."""
 
 import functools
 import gzip
 import math
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from pydoc_data.topics import topics
@@ -15,6 +15,14 @@ from torch import Tensor, nn
 from torch.nn import functional
 
 SYMBOLS, WARMUP_RATIO, PRETRAINING_STEPS = 96, 0.05, 4000
+ADAMW = {
+    "beta1": 0.9,
+    "beta2": 0.999,
+    "weight_decay": 0.01,
+    "eps": 1e-8,
+    "amsgrad": False,
+    "maximize": False,
+}
 
 
 def follow_cosine(share: float) -> float:
@@ -34,22 +42,47 @@ class Task:
     batch: int
 
 
-def train(
-    model: nn.Module, optimizer: torch.optim.Optimizer, batches: Tensor, rates: Iterable[float]
-) -> float:
-    """Takes a step for each batch, and returns the last loss."""
-    for rows, optimizer.param_groups[0]["lr"] in zip(batches, rates, strict=True):
-        loss = model(rows)
-        optimizer.zero_grad()
-        loss.backward()
-        optimizer.step()
-    return float(loss.item())
+def shuffle_batches(rows: Tensor, batch: int, *seed: int) -> Iterator[Tensor]:
+    """Passes through the rows again and again, each time in a new order."""
+    rng = np.random.default_rng(seed)
+    while True:
+        order = torch.from_numpy(rng.permutation(len(rows)))
+        for start in range(0, len(rows) - batch + 1, batch):
+            yield rows[order[start : start + batch]]
 
 
-def train_alone(model: nn.Module, rows: Tensor, batch: int, lr: float, steps: int) -> None:
-    rates = [lr * follow_cosine((step + 0.5) / steps) for step in range(steps)]
-    optimizer = torch.optim.AdamW(model.parameters(), fused=True)
-    train(model, optimizer, rows[torch.randint(len(rows), (steps, batch))], rates)
+class Training:
+    """One machine's batches and AdamW state.
+
+    It calls the kernel of torch.optim.AdamW with that class's defaults, since the class takes as
+    long for a step as these models do.
+    """
+
+    def __init__(self, model: nn.Module, batches: Iterator[Tensor]) -> None:
+        self.model, self.batches = model, batches
+        self.weights = [p for p in model.parameters() if p.requires_grad]
+        self.means = [torch.zeros_like(p) for p in self.weights]
+        self.squares = [torch.zeros_like(p) for p in self.weights]
+        self.steps = torch.zeros(())
+
+    def take_steps(self, rates: Iterable[float]) -> float:
+        """Takes a step at each rate, and returns the last loss."""
+        for lr in rates:
+            loss = self.model(next(self.batches))
+            gradients = torch.autograd.grad(loss, self.weights)
+            self.steps += 1
+            counts = [self.steps] * len(self.weights)
+            state: list[list[Tensor]] = [self.means, self.squares, [], counts]
+            with torch.no_grad():
+                torch._fused_adamw_(self.weights, gradients, *state, lr=lr, **ADAMW)
+        return float(loss.item())
+
+
+def train_alone(
+    model: nn.Module, rows: Tensor, batch: int, lr: float, steps: int, seed: int = 0
+) -> None:
+    rates = (lr * follow_cosine((step + 0.5) / steps) for step in range(steps))
+    Training(model, shuffle_batches(rows, batch, seed)).take_steps(rates)
 
 
 class Classifier(nn.Sequential):
@@ -109,36 +142,17 @@ def make_transformer_task(data: str) -> Task:
     return make_language_task(data, Transformer(), 17, 8, 400)
 
 
-def make_vision_task(data: str) -> Task:
-    """An MLP is pretrained on Fashion-MNIST, and fine-tuned on mirrored and shifted images."""
+def make_images_task(data: str) -> Task:
+    """An MLP learns Fashion-MNIST, at half the resolution, from random weights."""
 
-    def read_items(file: str, header: int, size: int) -> Tensor:
+    def read_items(file: str, header: int) -> Tensor:
         with gzip.open(Path(data, f"fashion-mnist/train-{file}-ubyte.gz")) as items:
-            return torch.tensor(
-                np.frombuffer(items.read(header + 44_000 * size)[header:], np.uint8)
-            )
+            return torch.tensor(np.frombuffer(items.read()[header:], np.uint8))
 
-    images = read_items("images-idx3", 16, 28 * 28).view(-1, 1, 28, 28) / 90 - 0.8
-    images[20_000:] = images[20_000:].flip(3).roll(2, 2)
-    labels = read_items("labels-idx1", 8, 1)[:, None]
+    images = read_items("images-idx3", 16).view(-1, 1, 28, 28) / 90 - 0.8
+    labels = read_items("labels-idx1", 8)[:, None]
     rows = torch.cat([functional.avg_pool2d(images, 2).flatten(1), labels], 1)
     model = Classifier(
         nn.Linear(196, 64), nn.ReLU(), nn.Linear(64, 64), nn.ReLU(), nn.Linear(64, 10)
     )
-    train_alone(model, rows[:20_000], 8, 0.005, PRETRAINING_STEPS)
-    return Task(model, rows[20_000:36_000], rows[36_000:40_000], rows[40_000:], 8)
-
-
-TASKS: dict[str, Callable[[str], Task]] = {
-    "text": make_text_task,
-    "vision": make_vision_task,
-    "transformer": make_transformer_task,
-}
-
-
-@functools.cache
-def load_task(data: str, name: str) -> Task:
-    torch.set_num_threads(1)
-    torch.set_flush_denormal(True)
-    torch.manual_seed(0)
-    return TASKS[name](data)
+    return Task(model, rows[:50_000], rows[50_000:55_000], rows[55_000:], 16)
