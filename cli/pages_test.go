@@ -38,7 +38,7 @@ var others = []other{
 	{`(sudo -u weir )?weir data get .*`, "TestScripts", "without a network"},
 	{`weir sim own\.yaml .*npz:own.npz .*`, "test_page", "with the page's Python"},
 	{`python scripts/finetunebench/.*`, "step lint", "which lints and type-checks it: the comparison takes six minutes"},
-	{`python scripts/(methodbench/compare|labnet/thinlinks)\.py .*`, "step lint", "which lints and type-checks them: each takes many minutes"},
+	{`python scripts/(methodbench/\w+|labnet/thinlinks)\.py .*`, "step lint", "which lints and type-checks them: each takes many minutes"},
 	{`weir \w+ examples/thin-links/.*`, "test_export_is_the_measured_model", "in the full tier, for one version"},
 	{`weir launch slurm train-thin-links\.yaml`, "TestScripts", "with a built-in model"},
 	{
