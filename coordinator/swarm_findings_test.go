@@ -39,7 +39,8 @@ func (p *swarmPlan) drawHang(seed uint64) {
 
 // keepHanging lets the plan's program hang until the status has named what is open, or the run is over.
 func (s *swarmLab) keepHanging() error {
-	if s.plan.Hang == "" {
+	lacksProgram := s.plan.Hang == "select" && !s.cfg.Selection.UsesProgram() || s.plan.Hang == "combine" && !s.cfg.Combines()
+	if s.plan.Hang == "" || lacksProgram { // some settings rule the program out
 		return nil
 	}
 	defer s.typo.hangs.Store(false)
