@@ -62,6 +62,8 @@ linters:
             - {pkg: "github.com/go-json-experiment/json", desc: "use weir/internal/json"}
     errcheck:
       exclude-functions:
+        - (*weir/internal/finding.Inbox).Receive # these two return a finding, which is an error only for callbacks
+        - (*weir/internal/finding.Set).Add
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln

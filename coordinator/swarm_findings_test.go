@@ -65,7 +65,7 @@ func (s *swarmLab) keepHanging() error {
 	}
 	s.outcomes = append(s.outcomes, "named: hang in "+s.plan.Hang)
 	if !slices.Contains(hangingPrograms[s.plan.Hang], open) {
-		return fmt.Errorf("standstill: %s hangs, but the status says: %v", s.plan.Hang, findStandstill(s.findStatus(s.findLeader())))
+		return fmt.Errorf("standstill: %s hangs, but the status says: %w", s.plan.Hang, findStandstill(s.findStatus(s.findLeader())))
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (s *swarmLab) watchStatus() (stop func() error) {
 		status.NameSlowWorkers()
 		for _, f := range append(status.Findings, n.listPassingFindings()...) {
 			if isLink := f.Kind == finding.SlowLink || f.Kind == finding.SlowWorkerLink; isLink && !s.plan.slowsLinks() {
-				return fmt.Errorf("links: the status says: %v", f)
+				return fmt.Errorf("links: the status says: %w", f)
 			}
 		}
 		return nil

@@ -42,7 +42,8 @@ func (w *WindowCheck) addCommit(commit *ledger.Commit, outerRate float64, l *led
 		w.HeavyUpdates++
 		if w.Updates >= minJudgedUpdates && 2*w.HeavyUpdates > w.Updates {
 			f := finding.New(finding.ShortWindow, finding.Evidence{
-				"window": policy.Window, "version": commit.Version, "cycle": kind.Duration(roundTo3Digits(float64(cycle))), "weight": weight,
+				"window": policy.Window, "version": commit.Version,
+				"cycle": kind.Duration(roundTo3Digits(float64(cycle))), "weight": weight,
 			}).Of(u.Client)
 			w.Warning = f.String()
 			return f

@@ -39,7 +39,8 @@ func (s scriptTimeline[T]) recordRound(c *ledger.Command, report *problem.Report
 func (s scriptTimeline[T]) planRounds(d *ledger.Decision) {
 	r, planner, position := s.run, &s.run.Journal.Timeline, s.run.Ledger.SpentSteps()
 	if c := d.Commit; c != nil && s.isAtBoundary() {
-		planner.RecordBoundary(timeline.Boundary{Version: c.Version, Position: position, Time: c.Time}, r.hasMeasuredSpeed(c.Updates[0].Client))
+		boundary := timeline.Boundary{Version: c.Version, Position: position, Time: c.Time}
+		planner.RecordBoundary(boundary, r.hasMeasuredSpeed(c.Updates[0].Client))
 	}
 	if len(d.Assign) == 0 {
 		return

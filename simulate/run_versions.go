@@ -169,7 +169,9 @@ func (r *run[T]) evaluate(v *ledger.Version[T]) (problem.Metrics, error) {
 	}
 	clients := make([]problem.Validation, r.replica.CountClients())
 	for i := range clients {
-		clients[i] = problem.Validation{Client: i, Version: v.Number, State: r.clients.stateOf(uint32(i)), Position: r.replica.FindPosition(v.Number)}
+		clients[i] = problem.Validation{
+			Client: i, Version: v.Number, State: r.clients.stateOf(uint32(i)), Position: r.replica.FindPosition(v.Number),
+		}
 	}
 	all, err := problem.Validate(context.Background(), r.problem, clients, v.X, r.pool.parallelFor)
 	if err != nil {

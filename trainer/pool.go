@@ -309,7 +309,8 @@ func (p *pool) callWithRetry(ctx context.Context, r request, state []byte, fill 
 			}
 			return err
 		}
-		p.warnOnce(finding.New(finding.Retrying, finding.Evidence{"request": r.describeWork()}).About(r.Op).Quoting(problem.Brief(exitErr.Error())))
+		f := finding.New(finding.Retrying, finding.Evidence{"request": r.describeWork()}).About(r.Op)
+		p.warnOnce(f.Quoting(problem.Brief(exitErr.Error())))
 	}
 }
 

@@ -183,7 +183,8 @@ func (s *session) startSlowRequestWarning(what string, slot *slot) *time.Timer {
 	}
 	kind, after := "setup", 3*minSlowRoundTime
 	warn := func() {
-		p.warnOnce(finding.New(finding.SlowRequest, finding.Evidence{"request": what, "duration": after, "who": who, "key": key}).About(kind))
+		evidence := finding.Evidence{"request": what, "duration": after, "who": who, "key": key}
+		p.warnOnce(finding.New(finding.SlowRequest, evidence).About(kind))
 	}
 	if slot == nil {
 		return time.AfterFunc(after, warn)

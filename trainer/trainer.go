@@ -390,7 +390,8 @@ func (p *Pool[T]) orderMetrics(values map[string]float64, x []T) (problem.Metric
 		case !has:
 			missing = append(missing, name)
 		case !problem.MetricName.MatchString(name) || len(metrics) == maxOpenMetrics && p.OpenMetrics:
-			p.warnOnce(finding.New(finding.UnrecordedMetric, finding.Evidence{"limit": maxOpenMetrics}).Quoting(strconv.Quote(problem.Brief(name))))
+			f := finding.New(finding.UnrecordedMetric, finding.Evidence{"limit": maxOpenMetrics})
+			p.warnOnce(f.Quoting(strconv.Quote(problem.Brief(name))))
 		case math.IsNaN(v) && !p.showsDivergence(values, x):
 			p.warnOnce(finding.New(finding.UndefinedMetric, nil).About(name))
 		default:

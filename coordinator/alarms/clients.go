@@ -108,7 +108,8 @@ func (a *Board) RecordRoundResult(id uint32, seq uint64, why string, succeeded b
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if why != "" {
-		a.setAlarmLocked(true, finding.New(finding.FailingClient, finding.Evidence{"round": seq, "limit": client.MostFailed}).Of(id).Quoting(why))
+		evidence := finding.Evidence{"round": seq, "limit": client.MostFailed}
+		a.setAlarmLocked(true, finding.New(finding.FailingClient, evidence).Of(id).Quoting(why))
 	} else if succeeded {
 		a.clearAlarmLocked(alarmKey{web.FailingClient, id})
 	}

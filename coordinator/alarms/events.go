@@ -39,7 +39,8 @@ func (a *Board) addEventLocked(kind string, key alarmKey, f finding.Finding) {
 			}
 		}
 	}
-	a.pendingEvents = append(a.pendingEvents, record.Event{Kind: kind, Machine: worker, Text: fmt.Sprintf("%.400s", f.String()), Alarm: f.Kind})
+	text := fmt.Sprintf("%.400s", f.String())
+	a.pendingEvents = append(a.pendingEvents, record.Event{Kind: kind, Machine: worker, Text: text, Alarm: f.Kind})
 }
 
 // DrainEvents returns the alarms raised and cleared since the last call, without their times.

@@ -66,7 +66,9 @@ func TestRendering(t *testing.T) {
 	own, _ := NewTrainerKind("odd_rate")
 	for want, f := range map[string]Finding{
 		"x never improved on the initial model's 0.5: check the data": New(NoGain, Evidence{"initial": 0.5, "advice": ""}).About("x"),
-		"x ends at NaN, worse than the initial model's 1":             New(WorseThanInitial, Evidence{"final": math.NaN(), "initial": 1}).About("x"),
+		"x ends at NaN, worse than the initial model's 1": New(WorseThanInitial, Evidence{
+			"final": math.NaN(), "initial": 1,
+		}).About("x"),
 		"client 7 failed in 1 round (0 of its updates were committed): [{name}] 100%d": New(FailedRounds,
 			Evidence{"rounds": 1, "committed": 0}).Of(7).Quoting("[{name}] 100%d"),
 		"clients 0, 0, 0, 0, 0 and 995 more ran out of privacy budget early: 2 of the paid rounds failed, were interrupted or were not aggregated": New(
@@ -127,7 +129,9 @@ func TestCorrectedCodeWithdrawsItsFindings(t *testing.T) {
 
 func TestAWorkerStatesOnlyItsOwnKinds(t *testing.T) {
 	for _, f := range []Finding{
-		New(AbsentSites, nil), {Kind: "trainer:Bad Name"}, {Kind: FrozenDiffers, Text: "a forged sentence"},
+		New(AbsentSites, nil),
+		{Kind: "trainer:Bad Name"},
+		{Kind: FrozenDiffers, Text: "a forged sentence"},
 		{Kind: FrozenDiffers, Evidence: Evidence{"nested": map[string]any{}}}, // a snapshot could not encode it
 	} {
 		if f.MayComeFromWorker() {

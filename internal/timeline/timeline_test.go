@@ -29,7 +29,8 @@ func report(stepSeconds, validationSeconds float64) problem.Metrics {
 
 func newRequest(clients []uint32, position uint64) Request {
 	return Request{
-		Timeline: problem.Timeline{Steps: 1600, Epoch: 400}, Position: position, End: position, Clients: clients, MaxSteps: 1000, StepFactor: 1,
+		Timeline: problem.Timeline{Steps: 1600, Epoch: 400}, Position: position, End: position,
+		Clients: clients, MaxSteps: 1000, StepFactor: 1,
 	}
 }
 

@@ -158,9 +158,17 @@ func (r *Analysis) phaseDurations(u *record.UpdateRow) (t PhaseTimes) {
 		phase Phase
 		end   float64
 	}{
-		{Queue, u.Assigned}, {Log, logged}, {Absent, logged + u.AbsentSeconds}, {Startup, logged + u.AbsentSeconds + u.StartupSeconds},
-		{Failed, logged + u.IncidentSeconds()}, {Download, u.Started}, {Compute, u.Finished}, {Encode, u.Finished + u.EncodeSeconds},
-		{Unexplained, u.UploadStart()}, {Upload, u.Arrived}, {Window, end},
+		{Queue, u.Assigned},
+		{Log, logged},
+		{Absent, logged + u.AbsentSeconds},
+		{Startup, logged + u.AbsentSeconds + u.StartupSeconds},
+		{Failed, logged + u.IncidentSeconds()},
+		{Download, u.Started},
+		{Compute, u.Finished},
+		{Encode, u.Finished + u.EncodeSeconds},
+		{Unexplained, u.UploadStart()},
+		{Upload, u.Arrived},
+		{Window, end},
 	} {
 		p, at := step.phase, max(now, min(step.end, end))
 		precedesTraining := p < Compute || p >= Absent && p <= Failed

@@ -59,7 +59,8 @@ var scriptResultPattern = regexp.MustCompile(`(?m)^trainers/(\d+)\.files/.*"comp
 func (l *Launch) ChooseDelivery(ctx context.Context, b Backend) (chosen Delivery, isFound bool) {
 	for _, w := range l.Plan.Workers {
 		var out limitedBuffer
-		_ = b.RunInWorkerFolder(ctx, w.ID, &out, "grep -H complete trainers/*.files/"+scriptResultFile+" 2>/dev/null; true") // another may answer
+		const script = "grep -H complete trainers/*.files/" + scriptResultFile + " 2>/dev/null; true"
+		_ = b.RunInWorkerFolder(ctx, w.ID, &out, script) // another may answer
 		for _, found := range scriptResultPattern.FindAllStringSubmatch(string(out), -1) {
 			client, _ := strconv.Atoi(found[1]) // an overflow names no client
 			d := Delivery{w.ID, client, found[2] == "true"}
@@ -87,7 +88,8 @@ func (d Delivery) GatherOutput(dir string) error {
 	from, to := filepath.Join(dir, savedFilesFolder, d.Worker), filepath.Join(dir, OutputFolder)
 	trainers := filepath.Join(from, "trainers")
 	own := filepath.Join(trainers, fmt.Sprint(d.Client, ".files"))
-	if err := errors.Join(os.RemoveAll(filepath.Join(own, scriptResultFile)), mergeFolder(own, to, ""), mergeFolder(from, to, "trainers")); err != nil {
+	result := filepath.Join(own, scriptResultFile)
+	if err := errors.Join(os.RemoveAll(result), mergeFolder(own, to, ""), mergeFolder(from, to, "trainers")); err != nil {
 		return err
 	}
 	log := filepath.Join(trainers, fmt.Sprint(d.Client, ".log"))

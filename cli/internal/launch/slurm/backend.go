@@ -199,7 +199,8 @@ func (s *backend) CopyLogs(_ context.Context, dir string) error {
 
 // RunInWorkerFolder implements launch.Backend.
 func (s *backend) RunInWorkerFolder(ctx context.Context, worker string, out io.Writer, script string) error {
-	return launch.RunProgram(ctx, nil, nil, out, "sh", "-c", `cd "$0" 2>/dev/null || exit 0; `+script, s.JoinPath(launch.StateFolder, worker))
+	folder := s.JoinPath(launch.StateFolder, worker)
+	return launch.RunProgram(ctx, nil, nil, out, "sh", "-c", `cd "$0" 2>/dev/null || exit 0; `+script, folder)
 }
 
 // ControlRun implements launch.Backend.

@@ -317,7 +317,8 @@ func (s *backend) RunInWorkerFolder(ctx context.Context, worker string, out io.W
 	h := s.newHosts(s.layout)
 	for _, p := range s.listHostProcesses() {
 		if p.ID == worker && !slices.Contains(s.LostMachines, p.Machine) {
-			return h.runRemotely(ctx, p.Machine, nil, out, fmt.Sprintf("(cd %s/%s/%s 2>/dev/null || exit 0; %s)", h.Dir, h.runDir, worker, script))
+			inFolder := fmt.Sprintf("(cd %s/%s/%s 2>/dev/null || exit 0; %s)", h.Dir, h.runDir, worker, script)
+			return h.runRemotely(ctx, p.Machine, nil, out, inFolder)
 		}
 	}
 	return nil

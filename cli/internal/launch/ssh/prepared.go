@@ -36,7 +36,8 @@ func (s *backend) retireClients(ctx context.Context, before []config.Worker) {
 			continue
 		}
 		for client := range w.Clients.All() {
-			_ = s.controlNodes(ctx, h, in, io.Discard, "retire", strconv.Itoa(int(client))) // otherwise it counts as absent, which does no harm
+			// If this fails, the client counts as absent, which does no harm.
+			_ = s.controlNodes(ctx, h, in, io.Discard, "retire", strconv.Itoa(int(client)))
 		}
 	}
 }
