@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import random
 import zlib
 from collections import deque
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -96,7 +97,7 @@ class Cycle:
             self._shuffle_state = _get_global_state(), [g.get_state() for g in self._generators()]
             self._details = _EpochDetails(self._parts)
             if self.position == 0:
-                return self._details.watch_first_batch(_iterate(self._loader), self.epoch)
+                return self._start_loader()
         now, (shuffle, own) = _get_global_state(), self._shuffle_state
         try:
             self._details.restore(self._parts, self.epoch)
@@ -104,13 +105,22 @@ class Cycle:
             _set_global_state(shuffle)
             for generator, state in zip(self._generators(), own, strict=False):
                 generator.set_state(state)
-            # The first batch is read in any case, because a sampler shuffles at its first use.
-            with _skipping_indices(self._parts, self.position - 1) as skipped:
-                batches = self._details.watch_first_batch(_iterate(self._loader), self.epoch)
-                deque(itertools.islice(batches, self.position - skipped), maxlen=0)
-            return batches
+            return self._start_loader()
         finally:
             _set_global_state(now)
+
+    def _start_loader(self) -> Iterator[Any]:
+        """Returns the epoch's batches from the position on, and checks their order."""
+        watch = functools.partial(self._details.watch_first_batch, epoch=self.epoch)
+        # One batch is read in any case, because a sampler shuffles at its first use.
+        skipped = max(0, self.position - 1)
+        if (loader := _find_indexed_loader(self._parts)) is None:
+            batches, skipped = watch(_iterate(self._loader)), 0
+        else:
+            with _replacing_sampler(loader, _LaterBatches(loader.batch_sampler, skipped, watch)):
+                batches = _iterate(self._loader)
+        deque(itertools.islice(batches, self.position - skipped), maxlen=0)
+        return batches
 
     def _set_epoch(self) -> None:
         for loader in self._parts:
@@ -217,41 +227,42 @@ def _has_indices(loader: Any) -> bool:
     return not isinstance(getattr(loader, "dataset", None), IterableDataset)
 
 
-@contextlib.contextmanager
-def _skipping_indices(loaders: list[Any], count: int) -> Iterator[int]:
-    """Makes a DataLoader leave out batches after its first, and yields how many."""
+def _find_indexed_loader(loaders: list[Any]) -> Any:
+    """Returns the DataLoader whose batches can be skipped without reading them, or None."""
     from torch.utils.data import DataLoader
 
     loader = _unwrap(loaders[0])
-    if not (
+    is_indexed = (
         len(loaders) == 1
         and type(loader) is DataLoader
         and loader.batch_sampler is not None
         and _has_indices(loader)
         and not loader.persistent_workers  # they would keep the sampler for later epochs
-        and count > 0
-    ):
-        yield 0
-        return
+    )
+    return loader if is_indexed else None
+
+
+@contextlib.contextmanager
+def _replacing_sampler(loader: Any, replacement: Any) -> Iterator[None]:
+    """Gives another batch sampler to the iterators that a DataLoader makes meanwhile."""
     sampler = loader.batch_sampler
-    vars(loader)["batch_sampler"] = _LaterBatches(sampler, count)  # DataLoader forbids assignment
+    vars(loader)["batch_sampler"] = replacement  # DataLoader forbids assignment
     try:
-        yield count
+        yield
     finally:
         vars(loader)["batch_sampler"] = sampler
 
 
 class _LaterBatches:
-    """A batch sampler without some batches that follow its first."""
+    """A batch sampler without its first batches. `watch` sees the indices of all of them."""
 
-    def __init__(self, sampler: Any, count: int) -> None:
-        self._sampler, self._count = sampler, count
+    def __init__(
+        self, sampler: Any, count: int, watch: Callable[[Iterator[Any]], Iterator[Any]]
+    ) -> None:
+        self._sampler, self._count, self._watch = sampler, count, watch
 
     def __iter__(self) -> Iterator[Any]:
-        batches = iter(self._sampler)
-        return itertools.chain(
-            itertools.islice(batches, 1), itertools.islice(batches, self._count, None)
-        )
+        return itertools.islice(self._watch(iter(self._sampler)), self._count, None)
 
     def __len__(self) -> int:
         return len(self._sampler)
