@@ -12,7 +12,6 @@ import torch
 import transformers
 from transformers.trainer_pt_utils import find_batch_size
 
-from weir._prepared import hf as prepared
 from weir._prepared.site import AloneRecord, Site
 from weir._protocol import semantics
 from weir._protocol.launch import is_in_run
@@ -40,6 +39,8 @@ def prepare(trainer: transformers.Trainer, *, keep: Sequence[Any] = ()) -> trans
         The same trainer.
 
     """
+    from weir._prepared import hf as prepared  # the callback works with older libraries
+
     if not is_in_run():
         if (record := AloneRecord()).is_wanted:
             trainer.add_callback(prepared.AloneCallback(record))

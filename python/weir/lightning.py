@@ -13,7 +13,6 @@ from typing import Any
 
 import torch
 
-from weir._prepared import lightning as prepared
 from weir._prepared.site import AloneRecord, Site
 from weir._protocol import semantics
 from weir._protocol.launch import is_in_run
@@ -59,6 +58,8 @@ def prepare(trainer: Any, *, keep: Sequence[Any] = ()) -> Any:
         The same trainer.
 
     """
+    from weir._prepared import lightning as prepared  # the callback works with older libraries
+
     base = import_lightning(trainer, "callbacks").Callback
     if is_in_run():
         trainer.callbacks.insert(0, _add_base(prepared.TimelineHooks, base)(Site(), trainer, keep))
