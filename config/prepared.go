@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 
 	"weir/aggregate"
@@ -13,6 +14,8 @@ import (
 // than a million steps reaches it.
 const PreparedRoundSteps = 1000
 
+const minStepFactor = 0.25
+
 // IsPrepared reports whether the problem is a script that calls weir.prepare.
 func (p Problem) IsPrepared() bool {
 	script, _ := p.Config.(program.Config)
@@ -22,7 +25,7 @@ func (p Problem) IsPrepared() bool {
 // StepFactor returns problem.step_factor.
 func (p Problem) StepFactor() float64 {
 	script, _ := p.Config.(program.Config)
-	return script.StepFactor
+	return cmp.Or(script.StepFactor, 1)
 }
 
 // KeepsBestModel reports whether the run saves its best model. A prepared script's first metric chooses it by default.
@@ -44,12 +47,13 @@ func (c *Config) derivePreparedDefaults(d impliedDefaults) {
 
 // checkPrepared refuses the settings that a script's own timeline replaces or contradicts.
 func (c *validator) checkPrepared() {
-	script, isProgram := c.Problem.Config.(program.Config)
+	script, _ := c.Problem.Config.(program.Config)
 	if !script.Prepared {
-		c.require(!isProgram || !c.IsSet("problem.step_factor") || script.StepFactor == 1, "problem.step_factor", "needs problem.prepared")
+		c.require(script.StepFactor == 0, "problem.step_factor", "needs problem.prepared")
 		return
 	}
 	c.requireBehaviour(semantics.ScriptTimelines, "problem.prepared")
+	c.require(c.Problem.StepFactor() >= minStepFactor, "problem.step_factor", "must be at least %v", minStepFactor)
 	const with, orJoin = "with problem.prepared", "; for that, use weir.join"
 	c.require(script.Isolate, "problem.isolate", "must be true %s: each client runs the script", with)
 	c.require(!c.Clients.OwnData, "clients.own_data", "must be false %s, which needs all data everywhere: use weir.join and few-sites.yaml", with)

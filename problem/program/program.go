@@ -30,7 +30,7 @@ type Config struct {
 	Blocks bool `yaml:"blocks" method:"+" doc:"block-coordinate updates: each client owns a part of the model that no other client changes, so updates are applied in full"`
 
 	Prepared   bool    `yaml:"prepared" before:"false" doc:"script with weir.prepare: its own epochs and schedule set the length of the run, of its rounds and between its evaluations; weir run sets it"`
-	StepFactor float64 `yaml:"step_factor" before:"1" range:"[0.25,16]" doc:"multiplier of the steps that a prepared script takes on each machine: more steps take longer, and usually reach a lower loss"`
+	StepFactor float64 `yaml:"step_factor" before:"0" range:"[0,16]" doc:"multiplier of the steps that a prepared script takes on each machine: more steps take longer, and usually reach a lower loss; 0 means 1"`
 
 	Processes   int           `yaml:"processes" range:"[0,4096]" doc:"number of parallel trainer processes; 0 is one per device, or one per core without devices"`
 	Threads     int           `yaml:"threads" range:"[0,4096]" doc:"threads per process, which may affect the last digits of a result; 0 is one, or the cores divided by processes, and at most an exported OMP_NUM_THREADS"`
@@ -44,7 +44,7 @@ type Config struct {
 func init() {
 	problem.Kinds.Add(kind.Kind[problem.Config]{
 		Name: "program", Doc: "external trainer, written in any language",
-		Default: Config{Folder: ".", DType: "float32", StepFactor: 1, Retries: 3, ExitTimeout: kind.Duration(trainer.DefaultExitTimeout)},
+		Default: Config{Folder: ".", DType: "float32", Retries: 3, ExitTimeout: kind.Duration(trainer.DefaultExitTimeout)},
 		Uses:    slices.Concat(problem.StepKeys, []string{"local.overlap"}),
 	})
 }
