@@ -112,10 +112,13 @@ func (c *logsCmd) Run(ctx context.Context, term console.Terminal) error {
 // findLogs returns the paths of a run's logs by their names.
 func findLogs(dir string) map[string]string {
 	paths := map[string]string{}
-	for _, pattern := range []string{"logs/*.log", "trainers/*.log", "logs/*/*.log", "workers/*/trainers/*.log", "files/*/trainers/*.log"} {
+	for _, pattern := range []string{
+		"logs/*.log", "trainers/*.log", "logs/*/*.log",
+		"checkpoint/workers/*/trainers/*.log", "workers/*/trainers/*.log", "files/*/trainers/*.log",
+	} {
 		files, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
 		for _, file := range files {
-			parts := strings.Split(strings.TrimSuffix(file, ".log"), "/")
+			parts := strings.Split(strings.TrimPrefix(strings.TrimSuffix(file, ".log"), "checkpoint/"), "/")
 			name := parts[1]
 			if parts[0] == "trainers" {
 				name = trainerNamePrefix + name

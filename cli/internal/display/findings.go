@@ -38,7 +38,11 @@ func (n *FindingNotices) TakeNotices(s *web.Status) (notices []string) {
 		if isAskedFor || isShownOtherwise || f.IsPassing() && isSkipped(f.Kind) {
 			continue
 		}
-		if n.Shown.Add(f) {
+		if f.Kind == finding.ShortWindow { // releases print it without a prefix, and again as a warning in the summary
+			if n.Shown.Add(f.About("while running")) {
+				notices = append(notices, strings.TrimPrefix(FormatFinding(f), "warning: "))
+			}
+		} else if n.Shown.Add(f) {
 			notices = append(notices, FormatFinding(f))
 		}
 	}
