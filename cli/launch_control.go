@@ -15,6 +15,7 @@ import (
 	"weir/cli/console"
 	"weir/cli/internal/launch"
 	"weir/cli/internal/runfolder"
+	"weir/config"
 	"weir/coordinator/web"
 	"weir/internal/ending"
 	"weir/internal/words"
@@ -183,6 +184,9 @@ func (c *launchFetchCmd) fetchResultsLocked(
 			return out, os.RemoveAll(incoming)
 		case errors.Is(err, launch.ErrIncomplete):
 			err = fmt.Errorf("%w\nthe cluster still has all results: repeat this command", err)
+		case isMissing && runfolder.PathExists(incoming, launch.OutputFolder):
+			fmt.Fprintln(term.Err, "weir: a machine does not answer, so its logs are missing; the results come from the others")
+			lacking, err = err, nil
 		case isMissing:
 			fmt.Fprintf(term.Err, "weir: warning: some results are missing; repeat this command when their machines answer, "+
 				"or give them up with delete --force:\n%v\n", err)
@@ -245,7 +249,11 @@ func (c *launchFetchCmd) reportOutcome(
 	}
 	if outcome == nil {
 		printHeadlineMetrics(term.Err, loaded)
+		if stop, err := config.StopOf(loaded.Config); err == nil && stop.Steps > 0 {
+			fmt.Fprintf(term.Err, "  %-19s %d of %d\n", "steps", loaded.Summary.Steps, stop.Steps)
+		}
 		printThroughput(term.Err, loaded)
+		printIncidents(term.Err, loaded)
 		if l.HasClientPerSlot() {
 			printDeliveredFiles(term.Err, loaded)
 		}
@@ -258,6 +266,12 @@ func (c *launchFetchCmd) reportOutcome(
 
 // printDeliveredFiles says where the results of a prepared script are.
 func printDeliveredFiles(out io.Writer, l *record.Loaded) {
+	if l.Summary.StoppedBy == ending.Scripts {
+		fmt.Fprintf(out, "  %-19s the script has stopped its training early, after step %d\n", "end", l.Summary.Steps)
+	}
+	if runfolder.PathExists(launch.FindScriptLog(l.Dir), "") {
+		fmt.Fprintf(out, "  %-19s %s\n", "the script's output", launch.FindScriptLog(l.Dir))
+	}
 	if runfolder.PathExists(l.Dir, launch.OutputFolder) {
 		fmt.Fprintf(out, "  %-19s %s\n", "the script's files", filepath.Join(l.Dir, launch.OutputFolder))
 	}
@@ -291,13 +305,16 @@ func hasEnded(s record.Summary) bool { return ending.Reason(s.StoppedBy).IsFinal
 
 type launchWaitCmd struct {
 	launchFetchCmd
-	Client *uint32 `placeholder:"N" help:"Also show what the script of this client prints."`
+	Client *uint32 `placeholder:"N" help:"Also show what the script of this client prints (default: none, or after weir run the first)."`
 }
 
 // Run waits for the end of a run or a sweep, and fetches its results.
 func (c *launchWaitCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
 		stopFollowing := func() {}
+		if c.Client == nil && l.HasClientPerSlot() && !l.IsPrivate {
+			c.Client = &slices.Collect(l.Plan.Workers[0].Clients.All())[0]
+		}
 		if c.Client != nil {
 			var err error
 			if stopFollowing, err = followScript(ctx, term, l.Dir, *c.Client); err != nil {

@@ -18,6 +18,7 @@ import (
 	"weir/cli/internal/launch"
 	"weir/cli/internal/runfolder"
 	"weir/config"
+	"weir/internal/finding"
 	"weir/internal/words"
 	"weir/record"
 )
@@ -49,9 +50,12 @@ func (r hostedRun) run(ctx context.Context) error {
 	wait := l.FormatCommand("wait") + " --out " + display.ShellQuote(out)
 	fmt.Fprintf(r.term.Err, "%s is started. From another terminal, in this folder:\n  pause          %s\n  resume         %s && %s\n"+
 		"  add a machine  %s --add HOST\n", l.Name, l.FormatCommand("pause"), l.FormatCommand("start"), wait, l.FormatCommand("scale"))
-	err = (&launchWaitCmd{launchFetchCmd: launchFetchCmd{arg, out}, Client: new(uint32(0))}).Run(ctx, r.term)
+	err = (&launchWaitCmd{launchFetchCmd: launchFetchCmd{arg, out}}).Run(ctx, r.term)
 	if ctx.Err() != nil {
 		fmt.Fprintf(r.term.Err, "weir: the run continues on its machines: %s follows it again, and %s ends it\n", wait, l.FormatCommand("stop"))
+	}
+	if err != nil && r.Compare {
+		fmt.Fprintln(r.term.Err, "weir: --compare needs a run that finishes within this command, so it is left out")
 	}
 	if err != nil {
 		return err
@@ -133,6 +137,9 @@ func (r hostedRun) compare(ctx context.Context, l *launch.Launch, b launch.Backe
 	baseline.Name = "alone on " + machine
 	run := alone.NewOutcome(loaded, words.Count(loaded.Summary.Clients, "machine"), launch.FindScriptLog(out))
 	run.TotalSeconds = took.Seconds()
+	if finding.Set(loaded.Summary.ListFindings()).Has(finding.AbsentSites) {
+		run.Name += ", not all throughout"
+	}
 	_, err = io.WriteString(r.term.Out, strings.Join(alone.Compare(loaded, baseline, run), "\n")+"\n")
 	return err
 }

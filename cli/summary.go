@@ -97,6 +97,13 @@ func printThroughput(out io.Writer, l *record.Loaded) {
 	}
 }
 
+// printIncidents says what incidents have cost, which explains a low throughput.
+func printIncidents(out io.Writer, l *record.Loaded) {
+	for _, phrase := range toPlainText(report.DescribeCostlyIncidents(l)) {
+		fmt.Fprintf(out, "  %-19s %s\n", "an incident cost", display.ReplaceUnprintable(phrase))
+	}
+}
+
 // printSummary prints the results of the run and suggests the next command.
 func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, quiet, asJSON bool) error {
 	s := l.Summary
@@ -176,9 +183,7 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 		fmt.Fprintf(out, "  %-19s %.0f%% of the distance that the server's model has travelled\n", "download lag", 100*lag.Fraction)
 	}
 	printThroughput(out, l)
-	for _, phrase := range toPlainText(report.DescribeCostlyIncidents(l)) {
-		fmt.Fprintf(out, "  %-19s %s\n", "an incident cost", display.ReplaceUnprintable(phrase))
-	}
+	printIncidents(out, l)
 	if c, err := report.Compare([]*record.Loaded{l}, nil); err == nil && c.Runs[0].DescribeBottleneck() != "" {
 		fmt.Fprintf(out, "  %-19s %s\n", "waited", c.Runs[0].DescribeBottleneck())
 		if remedy := adviseDownloads(j.Config, c.Runs[0].Waits); remedy != "" {
@@ -308,9 +313,17 @@ func suggestNextCommand(j *runfolder.Run) string {
 
 // suggestLoading says how to load a run's model. The run has saved only the tensors that it has trained.
 func suggestLoading(dir string) string {
-	line := fmt.Sprintf("build the model as the script does, with any frozen weights, and load it with weir.read(%q).load_into(model)", dir)
+	which, argument := "final", ""
+	if runfolder.PathExists(dir, filepath.Join("models", "best.safetensors")) {
+		which, argument = "best", `, "best"`
+	}
+	line := fmt.Sprintf("build the model as the script does, with any frozen weights, and load the %s model with weir.read(%q).load_into(model%s)",
+		which, dir, argument)
 	if runfolder.PathExists(dir, record.ExportFolder) {
 		line += "\n      or load " + filepath.Join(dir, record.ExportFolder) + " with from_pretrained"
+		if which == "best" {
+			line += ", which has the final model, and not the best"
+		}
 	}
 	return line
 }

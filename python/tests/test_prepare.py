@@ -154,6 +154,7 @@ def test_the_starter_runs_on_simulated_machines(tmp_path, monkeypatch):
     assert (ended.stdout + ended.stderr).count("epoch 3: validation loss") == 1
     record = weir.read(tmp_path / "runs/train-1")
     assert record.summary["steps"] == 4 * 313 and (record.folder / "config.yaml").exists()
+    assert 'load_into(model, "best")' in ended.stdout
     best = torch.load(tmp_path / "best.pt")
     assert all(torch.equal(best[name], x) for name, x in record.state_dict("best").items())
 

@@ -22,7 +22,7 @@ func TestTheMachinesPayOnlyWithTimeAndResult(t *testing.T) {
 		want   string
 	}{
 		{loss, outcome(50, 55, 0.505, 0.7), "The machines paid: the run took 50%"},
-		{loss, outcome(50, 55, 0.55), "paid only in time: the run took 50% of the time, but its best m is 10.0% worse"},
+		{loss, outcome(50, 55, 0.55), "paid only in time: the run took 50% of the time for the whole command, but its best m is 10.0% worse"},
 		{accuracy, outcome(50, 55, 0.54), "its best m is 10.0% worse"},
 		{accuracy, outcome(50, 55, 0.7), "The machines paid: "},
 		{loss, outcome(50, 220, 0.4), "did not pay: the run took 200%"}, // the start counts

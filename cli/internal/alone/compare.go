@@ -92,6 +92,9 @@ func (m metric) summarise(o Outcome) (final, best float64, isMeasured bool) {
 func judge(m metric, baseline, run Outcome) string {
 	share := cmp.Or(run.TotalSeconds, run.TrainingSeconds) / cmp.Or(baseline.TotalSeconds, baseline.TrainingSeconds)
 	took := fmt.Sprintf("the run took %.0f%% of the time", 100*share)
+	if run.TotalSeconds > 0 {
+		took += " for the whole command"
+	}
 	_, own, hasOwn := m.summarise(baseline)
 	_, reached, hasReached := m.summarise(run)
 	loss := (reached - own) / math.Abs(own)

@@ -11,7 +11,11 @@ import (
 
 // Attendance follows a cluster's status, and says when a worker is lost and when it is back. The zero value is ready.
 type Attendance struct {
-	workers map[string]workerAttendance
+	// NameMachine is set for a run whose machines all have the same data. Its notices then speak of machines.
+	NameMachine func(worker string) string
+
+	workers         map[string]workerAttendance
+	hasSeenTraining bool
 }
 
 type workerAttendance struct {
@@ -34,12 +38,25 @@ func (a *Attendance) TakeNotices(s *web.Status, now time.Time) (notices []string
 			continue
 		}
 		known := a.workers[w.ID]
-		if notice := known.recordStatus(w, s, now); notice != "" {
+		isNew := known.process == "" && !w.Gone
+		notice := known.recordStatus(w, s, now)
+		if a.NameMachine != nil && (notice != "" || isNew && a.hasSeenTraining) {
+			notice = describeMachine(a.NameMachine(w.ID), w, s.Version)
+		}
+		if notice != "" {
 			notices = append(notices, ReplaceUnprintable(notice))
 		}
 		a.workers[w.ID] = known
 	}
+	a.hasSeenTraining = a.hasSeenTraining || s.Leader != "" && s.Waiting == 0 && s.Version > 0
 	return notices
+}
+
+func describeMachine(name string, w web.WorkerStatus, version uint64) string {
+	if w.Gone {
+		return fmt.Sprintf("%s (%s) is absent at version %d: the other machines take over its steps", name, w.ID, version)
+	}
+	return fmt.Sprintf("%s (%s) has joined the run at version %d", name, w.ID, version)
 }
 
 func hostsAllClients(s *web.Status) bool {

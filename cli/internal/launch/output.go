@@ -10,8 +10,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/charmbracelet/x/ansi"
 
 	"weir/cli/console"
+	"weir/config"
 	"weir/problem/program"
 )
 
@@ -128,6 +132,26 @@ func (f *ScriptFollower) PrintNew(ctx context.Context, b Backend, out io.Writer)
 	if err := f.launch.reloadFolder(); err != nil {
 		return err
 	}
+	if !f.launch.HasClientPerSlot() {
+		return f.printLines(ctx, b, out)
+	}
+	// All scripts of such a launch print about the same, so another takes the place of one that is lost.
+	reading, cancel := context.WithTimeout(ctx, followTimeout)
+	defer cancel()
+	err := f.printLines(reading, b, out)
+	if workers := f.launch.Plan.Workers; ctx.Err() == nil && len(workers) > 1 && (err != nil || f.reader.Worker == "") {
+		next := workers[(slices.IndexFunc(workers, func(w config.Worker) bool { return w.ID == f.reader.Worker })+1)%len(workers)]
+		f.client = slices.Collect(next.Clients.All())[0]
+		f.pattern = fmt.Sprint(f.client)
+		_, err = fmt.Fprintf(out, "weir: now showing the script of %s, from its start\n", next.ID)
+	}
+	return err
+}
+
+// followTimeout is how long the machine of a script may take to answer, if another script can replace it.
+const followTimeout = 10 * time.Second
+
+func (f *ScriptFollower) printLines(ctx context.Context, b Backend, out io.Writer) error {
 	if worker := f.findWorker(); worker != f.reader.Worker { // a resize moves clients
 		f.reader = OutputReader{Worker: worker, MaxBytes: maxFollowedOutputBytes}
 	}
@@ -136,7 +160,7 @@ func (f *ScriptFollower) PrintNew(ctx context.Context, b Backend, out io.Writer)
 		partial := lines[len(lines)-1]
 		f.partialLines[number] = partial[max(0, len(partial)-maxFollowedOutputBytes):]
 		for _, line := range lines[:len(lines)-1] {
-			if _, err := fmt.Fprintln(out, MaskLines(DropRedrawnText(line))); err != nil {
+			if _, err := fmt.Fprintln(out, MaskLines(ansi.Strip(DropRedrawnText(line)))); err != nil {
 				return err
 			}
 		}

@@ -135,7 +135,9 @@ func (l *Launch) SaveProject(project Project) (int64, error) {
 
 // DescribeLeftOut names what the launch has not copied of a project, or returns "".
 func (l *Launch) DescribeLeftOut(project Project) string {
-	names := slices.DeleteFunc(slices.Clone(project.leftOut), func(name string) bool { return name == DefaultParent })
+	names := slices.DeleteFunc(slices.Clone(project.leftOut), func(name string) bool {
+		return name == DefaultParent || name == "runs" && l.HasClientPerSlot() // weir run's own results
+	})
 	if len(names) == 0 {
 		return ""
 	}

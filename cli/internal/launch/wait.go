@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"weir/cli/console"
@@ -101,14 +102,72 @@ func (r *logReader) printNews(ctx context.Context, out io.Writer, s *web.Status)
 	}
 }
 
+// statusPrinter shows the statuses of a launch: its progress, who is lost or back, and its findings.
+type statusPrinter struct {
+	out        io.Writer
+	name       string
+	format     func(web.Status) string
+	attendance display.Attendance
+	findings   display.FindingNotices
+
+	lastLineAt  time.Time
+	hasShownEnd bool
+}
+
+func (p *statusPrinter) printNotices(s *web.Status) {
+	for _, notice := range append(p.attendance.TakeNotices(s, time.Now()), p.findings.TakeNotices(s)...) {
+		fmt.Fprintf(p.out, "weir: %s\n", notice)
+	}
+}
+
+func (p *statusPrinter) printProgress(s *web.Status) {
+	isOver := s.Stopped != "" && s.Stall == ""
+	if time.Since(p.lastLineAt) < display.ProgressLineInterval || isOver && p.hasShownEnd {
+		return
+	}
+	p.lastLineAt, p.hasShownEnd = time.Now(), isOver
+	fmt.Fprintf(p.out, "%s: %s\n", p.name, display.ReplaceUnprintable(p.format(*s)))
+}
+
+// StatusReader is a Backend whose Observe waits long for a machine that has just been lost.
+type StatusReader interface {
+	// ReadStatus returns the status from the first machine that answers, or nil. It may run beside Observe.
+	ReadStatus(ctx context.Context) *web.Status
+}
+
+// slowObservation is the duration from which an observation would leave a gap in the progress.
+const slowObservation = 4 * time.Second
+
+// observe calls b.Observe, and keeps showing the run while that is slow.
+func (p *statusPrinter) observe(ctx context.Context, b Backend) (State, error) {
+	if reader, canRead := b.(StatusReader); canRead {
+		var reading sync.WaitGroup
+		defer reading.Wait()
+		meanwhile, stop := context.WithCancel(ctx)
+		defer stop()
+		reading.Go(func() {
+			for AwaitDelay(meanwhile, slowObservation) == nil {
+				if s := reader.ReadStatus(meanwhile); s != nil {
+					p.printNotices(s)
+					p.printProgress(s)
+				}
+			}
+		})
+	}
+	return b.Observe(ctx)
+}
+
 // Wait shows a launch's progress until its run has ended. The error is a *Failure if it has not ended well.
 func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, formatProgress func(web.Status) string) error {
 	notes := NotePrinter{Out: term.Err}
-	var lastAnswer, lastLine time.Time
-	var attendance display.Attendance
-	findings, logs := display.FindingNotices{Shown: l.ShownFindings()}, logReader{launch: l, copyLogs: b.CopyLogs, shown: l.ShownFindings()}
+	var lastAnswer time.Time
+	printer := &statusPrinter{out: term.Err, name: l.Name, format: formatProgress, findings: display.FindingNotices{Shown: l.ShownFindings()}}
+	if machines, hasNames := b.(AloneRunner); hasNames && l.HasClientPerSlot() {
+		printer.attendance.NameMachine = machines.NameMachine
+	}
+	logs := logReader{launch: l, copyLogs: b.CopyLogs, shown: l.ShownFindings()}
 	for began := time.Now(); ; {
-		s, err := l.observeSettled(ctx, term, b)
+		s, err := l.observeSettled(ctx, term, b, printer)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -120,16 +179,13 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 			lastAnswer = time.Now()
 		}
 		if s.Status != nil {
-			s.Notes = append(s.Notes, attendance.TakeNotices(s.Status, time.Now())...)
-			for _, notice := range findings.TakeNotices(s.Status) {
-				fmt.Fprintf(term.Err, "weir: %s\n", notice)
-			}
+			printer.printNotices(s.Status)
 			if s.Stage == Running {
 				logs.printNews(ctx, term.Err, s.Status)
 			}
 		}
 		isSilent := s.Status == nil && len(s.Notes) == 0 && l.Nodes > 0
-		isOverdue := time.Since(began) > SchedulingTimeout && time.Since(lastLine) > 2*MaxWaitInterval
+		isOverdue := time.Since(began) > SchedulingTimeout && time.Since(printer.lastLineAt) > 2*MaxWaitInterval
 		if isSilent && isOverdue && s.Stage == Running {
 			s.Notes = []string{"no node answers: see weir logs " + display.ShellQuote(l.Dir)}
 		}
@@ -138,9 +194,8 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 			return &Failure{Why: MaskLines(s.Why)}
 		case s.Stage == Finished:
 			return nil
-		case s.Status != nil && time.Since(lastLine) >= display.ProgressLineInterval:
-			lastLine = time.Now()
-			fmt.Fprintf(term.Err, "%s: %s\n", l.Name, display.ReplaceUnprintable(formatProgress(*s.Status)))
+		case s.Status != nil:
+			printer.printProgress(s.Status)
 		}
 		if err := AwaitDelay(ctx, chooseWaitInterval(began)); err != nil {
 			return err
@@ -149,11 +204,11 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 }
 
 // observeSettled does not take the stopped workers of a resize for a failure, nor those of a pause for lost ones.
-func (l *Launch) observeSettled(ctx context.Context, term console.Terminal, b Backend) (s State, err error) {
+func (l *Launch) observeSettled(ctx context.Context, term console.Terminal, b Backend, printer *statusPrinter) (s State, err error) {
 	if err := l.reloadFolder(); err != nil {
 		return s, err
 	}
-	s, err = b.Observe(ctx)
+	s, err = printer.observe(ctx, b)
 	awaitsClients := s.Status != nil && s.Status.Stall != "" && s.Status.Wait != nil && len(s.Status.Wait.Clients) > 0
 	if err == nil && (s.Stage == Failed || awaitsClients) {
 		err = l.WithLock(ctx, term, func() (err error) {

@@ -110,7 +110,7 @@ class TimelineCallback(transformers.TrainerCallback):
         timeline, before, step = self.timeline, state.global_step - 1, self.timeline.step
         loss = self._trainer._tr_loss - self._loss_before_step
         if not timeline.steps.is_dry:
-            timeline.losses.add(loss, 1)
+            timeline.losses.add(loss, args.train_batch_size * args.gradient_accumulation_steps)
         timeline.end_iteration()
         timeline.end_step()
         if timeline.is_at_boundary:

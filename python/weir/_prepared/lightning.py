@@ -143,7 +143,8 @@ class _Fetcher:
     def end_batch(self, loss: Any) -> None:
         timeline = self.timeline
         if loss is not None and not timeline.steps.is_dry:
-            timeline.losses.add(loss * self._trainer.accumulate_grad_batches, 1)
+            samples = getattr(self._trainer.train_dataloader, "batch_size", None) or 1
+            timeline.losses.add(loss * self._trainer.accumulate_grad_batches, samples)
         if self._batches_left:
             return
         timeline.end_iteration()

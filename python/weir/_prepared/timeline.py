@@ -171,6 +171,8 @@ class Timeline:
             self._round = self._round or self._begin_round()
             self._move_schedulers(self._round.position)
         else:
+            if self.steps.count == 0:  # a restarted script would print its initial model's loss
+                self._exchange.load()
             self.steps.is_dry, self._data_before_dry_step = True, self._batches.state_dict()
         self._schedulers.begin_iteration()
 

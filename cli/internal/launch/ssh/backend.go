@@ -15,6 +15,7 @@ import (
 	"weir/cli/console"
 	"weir/cli/internal/launch"
 	"weir/cli/local"
+	"weir/coordinator/web"
 	"weir/internal/build"
 	"weir/internal/logline"
 	"weir/internal/words"
@@ -90,6 +91,11 @@ func (s *backend) newHosts(l layout) *Hosts {
 			DrainSeconds: l.DrainSeconds, Environment: l.Environment,
 		},
 	}
+}
+
+// ReadStatus implements launch.StatusReader.
+func (s *backend) ReadStatus(ctx context.Context) *web.Status {
+	return s.newHosts(s.layout).readFirstStatus(ctx)
 }
 
 // inspectLaunch returns the state of the present processes, or an error if none was ever started.
@@ -211,6 +217,9 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 		return launch.State{}, err
 	}
 	state := launch.State{Status: h.readStatus(ctx, in), Notes: in.listInPhases(phaseUnreachable, phaseSaving)}
+	if s.HasClientPerSlot() {
+		state.Notes = in.listSilentMachines()
+	}
 	resume := "\ncontinue with " + s.FormatCommand("start")
 	hasEnded, isIdle := in.findOutcome() != "", len(in.selectProcesses(isAlive)) == 0
 	isEnding := in.findInPhases(phaseSaving, phaseFinished) != nil

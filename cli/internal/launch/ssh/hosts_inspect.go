@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"weir/cli/internal/launch"
@@ -179,20 +181,46 @@ func (in inspection) findInPhases(phases ...phase) error {
 	return nil
 }
 
-// readStatus asks from a node's machine, since this one may reach only the port of ssh.
+// readStatus asks the nodes that are alive.
 func (h *Hosts) readStatus(ctx context.Context, in inspection) *web.Status {
-	cluster, err := config.LoadCluster(h.ClusterFile)
 	nodes := selectRole(in.selectProcesses(isAlive), nodeRole)
-	if err != nil || len(nodes) == 0 {
+	if len(nodes) == 0 {
+		return nil
+	}
+	return h.queryStatus(ctx, nodes[0], nodes)
+}
+
+// readFirstStatus asks from the machines of all nodes at once, and returns the first answer.
+func (h *Hosts) readFirstStatus(ctx context.Context) *web.Status {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var first atomic.Pointer[web.Status]
+	var queries sync.WaitGroup
+	nodes := selectRole(h.Processes, nodeRole)
+	for _, asker := range nodes {
+		queries.Go(func() {
+			if s := h.queryStatus(ctx, asker, nodes); s != nil && first.CompareAndSwap(nil, s) {
+				cancel()
+			}
+		})
+	}
+	queries.Wait()
+	return first.Load()
+}
+
+// queryStatus asks from a node's machine, since this one may reach only the port of ssh.
+func (h *Hosts) queryStatus(ctx context.Context, asker Process, nodes []Process) *web.Status {
+	cluster, err := config.LoadCluster(h.ClusterFile)
+	if err != nil {
 		return nil
 	}
 	keysDir := ""
 	if h.Keys != "" {
-		keysDir = launch.KeysFolder + "/" + nodes[0].ID
+		keysDir = launch.KeysFolder + "/" + asker.ID
 	}
-	alive := slices.DeleteFunc(cluster.Nodes, func(n config.Node) bool { return !slices.Contains(listIDs(nodes), n.ID) })
-	return launch.QueryStatus(ctx, alive, keysDir, func(ctx context.Context, out io.Writer, args ...string) error {
-		return h.runRemotely(ctx, nodes[0].Machine, nil, out, h.inDir("./weir "+quoteWords(args...)))
+	asked := slices.DeleteFunc(cluster.Nodes, func(n config.Node) bool { return !slices.Contains(listIDs(nodes), n.ID) })
+	return launch.QueryStatus(ctx, asked, keysDir, func(ctx context.Context, out io.Writer, args ...string) error {
+		return h.runRemotely(ctx, asker.Machine, nil, out, h.inDir("./weir "+quoteWords(args...)))
 	})
 }
 

@@ -45,7 +45,18 @@ func (s *backend) retireClients(ctx context.Context, before []config.Worker) {
 // NameMachine implements launch.AloneRunner.
 func (s *backend) NameMachine(worker string) string {
 	all := s.listHostProcesses()
-	return all[slices.Index(listIDs(all), worker)].Machine
+	if i := slices.Index(listIDs(all), worker); i >= 0 {
+		return all[i].Machine
+	}
+	return "a new machine" // a resize has yet to record it
+}
+
+// listSilentMachines returns a sentence for each machine that does not answer.
+func (in inspection) listSilentMachines() (sentences []string) {
+	for _, own := range groupByMachine(in.selectProcesses(func(s processState) bool { return !isAnswering(s) })) {
+		sentences = append(sentences, own[0].Machine+" does not answer over ssh")
+	}
+	return sentences
 }
 
 // RunAlone implements launch.AloneRunner.
