@@ -42,6 +42,11 @@ func (l *downloader[T]) needsAttempt(newest *modelVersion[T]) bool {
 // holdsVector reports whether a download is under way, even if it waits for its next attempt.
 func (l *downloader[T]) holdsVector() bool { return l.isRunning || l.interrupted != nil }
 
+// hasFailedWithoutData reports whether the last attempt has failed before any piece of the model arrived.
+func (l *downloader[T]) hasFailedWithoutData() bool {
+	return l.interrupted != nil && l.reader.link.totalBytes.Load() == l.bytesAtStart
+}
+
 // beginAttempt returns the download that the caller must fetch and send to results.
 func (l *downloader[T]) beginAttempt(models *modelCache[T], now time.Time) *download[T] {
 	l.isRunning, l.startedAt, l.bytesAtStart = true, now, l.reader.link.totalBytes.Load()
@@ -123,6 +128,9 @@ func (w *worker[T]) startDownloadIfNeeded() {
 		return
 	}
 	w.tasks.releaseInitialModel()
+	if w.downloader.hasFailedWithoutData() { // the wait was for a node, and not for the link
+		w.timer.resumeTransfers()
+	}
 	d := w.downloader.beginAttempt(&w.models, time.Now())
 	pace := func(int) time.Duration { return 0 } // without a pipeline, acquireBaseModel emulates each client's download
 	if w.Emulate && w.Run.Local.Pipeline > 0 && !w.requiresExactBaseVersion {
