@@ -36,12 +36,15 @@ func (c *Config) derivePreparedDefaults(d impliedDefaults) {
 	if !c.Problem.IsPrepared() {
 		return
 	}
+	const reason = "problem.prepared is set"
+	for _, setting := range []string{"problem.isolate=true", "local.epochs=0", "evaluate.by=clients", "stop.versions=0"} {
+		d.addImpliedSettings(newRoutineCause(reason), setting)
+	}
 	for _, setting := range []string{
-		"problem.isolate=true", "clients.concurrency=0", fmt.Sprint("local.steps_by_speed=", PreparedRoundSteps), "local.epochs=0",
-		"outer.kind=pooled", "evaluate.by=clients", "stop.versions=0",
+		"clients.concurrency=0", fmt.Sprint("local.steps_by_speed=", PreparedRoundSteps), "outer.kind=pooled",
 		"aggregate.max_norm=0", // updates grow a hundredfold during a warm-up, and rounds differ in length
 	} {
-		d.addImpliedSettings(newRoutineCause("problem.prepared is set"), setting)
+		d.addImpliedSettings(newCause(reason), setting)
 	}
 }
 
