@@ -1,0 +1,45 @@
+package launch
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weir/coordinator/web"
+)
+
+// hangingBackend has lost worker-1, and ssh takes 40 s to notice.
+type hangingBackend struct {
+	Backend
+	version uint64
+}
+
+func (*hangingBackend) Observe(context.Context) (State, error) {
+	time.Sleep(40 * time.Second)
+	return State{}, nil
+}
+
+func (b *hangingBackend) ReadStatus(context.Context) *web.Status {
+	b.version++
+	s := &web.Status{Leader: "node-0", Workers: []web.WorkerStatus{{ID: "worker-1", Process: "7", Gone: b.version > 1}}}
+	s.Version = b.version
+	return s
+}
+
+func TestProgressContinuesWhileAMachineIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		p := statusPrinter{out: &out, name: "a", format: func(s web.Status) string { return fmt.Sprint("version ", s.Version) }}
+		p.attendance.NameMachine = func(string) string { return "gpu2" }
+		if _, err := p.observe(t.Context(), &hangingBackend{}); err != nil {
+			t.Fatal(err)
+		}
+		said := out.String()
+		if !strings.Contains(said, "a: version 9\n") || strings.Count(said, "gpu2 (worker-1) is absent at version 2") != 1 {
+			t.Errorf("got %s", said)
+		}
+	})
+}
