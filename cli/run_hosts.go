@@ -77,7 +77,9 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 	if err != nil {
 		return "", "", err
 	}
-	ssh := &launchSSHCmd{Machines: r.Hosts, Hostfile: r.Hostfile, Set: r.Set, Name: name, GPUs: r.GPUs, Port: r.Port, shellFlags: r.shellFlags}
+	ssh := &launchSSHCmd{
+		Machines: r.Hosts, Hostfile: r.Hostfile, Set: r.Set, Name: name, GPUs: r.GPUs, Port: r.Port, shellFlags: r.shellFlags,
+	}
 	machines, err := ssh.resolveMachines(ctx, r.term)
 	if err != nil {
 		return "", "", err

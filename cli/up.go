@@ -167,7 +167,8 @@ func (r *clusterRun) newObserver(p *display.Progress, shown *finding.Shown) loca
 	announced, data, hasShownGuesses, shownWait := r.Quiet, "", false, ""
 	var attendance display.Attendance
 	// A worker shows its failure itself, with the traceback.
-	findings := display.FindingNotices{Shown: shown, Skips: func(kind finding.Kind) bool { return r.Quiet || kind == finding.FailingClient }}
+	isSkipped := func(kind finding.Kind) bool { return r.Quiet || kind == finding.FailingClient }
+	findings := display.FindingNotices{Shown: shown, Skips: isSkipped}
 	return local.Observer{Notice: p.PrintNotice, Shown: shown, Status: func(liveURL string, s web.Status) {
 		if !announced {
 			announced = true

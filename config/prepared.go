@@ -64,7 +64,8 @@ func (c *validator) checkPrepared() {
 	c.require(c.InFlight() == c.Clients.Count, "clients.concurrency", "must be 0 %s: all machines train", with)
 	c.require(c.Selection.Rule == selection.DefaultConfig().Rule, "selection.kind", "must be unset %s: all machines train", with)
 	if policy, isSynchronous := c.Aggregate.Policy.(aggregate.FedAvg); isSynchronous {
-		c.require(policy == aggregate.FedAvg{}, c.firstExplicitKey("aggregate.deadline", "aggregate.quorum", "aggregate.wait_for_all", "aggregate.kind"),
+		key := c.firstExplicitKey("aggregate.deadline", "aggregate.quorum", "aggregate.wait_for_all", "aggregate.kind")
+		c.require(policy == aggregate.FedAvg{}, key,
 			"must be unset %s, which plans each round for the machines that are present", with)
 	}
 	c.require(c.Aggregate.Separation <= 1, "aggregate.separation", "must be unset %s: all machines train", with)
@@ -77,5 +78,6 @@ func (c *validator) checkPrepared() {
 	}
 	c.require(c.Stop.Steps == 0, "stop.steps", "must be 0 %s: the script has its own length, and problem.step_factor spends more steps", with)
 	c.require(c.Evaluate.By == "clients", "evaluate.by", "must be clients %s: every script validates", with)
-	c.require(c.Evaluate.Every == Default().Evaluate.Every, "evaluate.every", "must be unset %s: the script decides when it validates", with)
+	c.require(c.Evaluate.Every == Default().Evaluate.Every, "evaluate.every",
+		"must be unset %s: the script decides when it validates", with)
 }

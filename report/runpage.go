@@ -184,8 +184,9 @@ func (l loadedRun) headline() string {
 				describeTraffic(s.Privacy, ", with ", end.BytesUp, end.BytesDown))
 		}
 		return fmt.Sprintf("%s reached its best value of %s (version %s), after %s%s%s.",
-			capitalise(metricLabel(metric)), chart.Number(m.Best), chart.Count(m.AtBestVersion), chart.Time(at.Time)+qualifyTime(l.NameClock()),
-			describeTraffic(s.Privacy, ", with ", at.BytesUp, at.BytesDown), l.describeRecentMean(m))
+			capitalise(metricLabel(metric)), chart.Number(m.Best), chart.Count(m.AtBestVersion),
+			chart.Time(at.Time)+qualifyTime(l.NameClock()), describeTraffic(s.Privacy, ", with ", at.BytesUp, at.BytesDown),
+			l.describeRecentMean(m))
 	}
 	text := fmt.Sprintf("%s from %s in %s. Nothing was evaluated.",
 		plural(s.Versions, "version"), plural(s.Updates.Committed, "update"), chart.Time(s.VirtualSeconds)+qualifyTime(l.NameClock()))

@@ -161,7 +161,8 @@ func (p *statusPrinter) observe(ctx context.Context, b Backend) (State, error) {
 func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, formatProgress func(web.Status) string) error {
 	notes := NotePrinter{Out: term.Err}
 	var lastAnswer time.Time
-	printer := &statusPrinter{out: term.Err, name: l.Name, format: formatProgress, findings: display.FindingNotices{Shown: l.ShownFindings()}}
+	printer := &statusPrinter{out: term.Err, name: l.Name, format: formatProgress}
+	printer.findings.Shown = l.ShownFindings()
 	if machines, hasNames := b.(AloneRunner); hasNames && l.HasClientPerSlot() {
 		printer.attendance.NameMachine = machines.NameMachine
 	}
