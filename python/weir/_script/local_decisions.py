@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import torch
 
 from weir._protocol.notices import warn
 from weir._script.schedulers import FollowingScheduler
-from weir._torch.binding import Module
+
+if TYPE_CHECKING:
+    from weir._torch.binding import Module
 
 _SAMPLE_SIZE = 256
 
