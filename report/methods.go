@@ -50,8 +50,8 @@ func methodsSection(l loadedRun, others []section) section {
 func (l loadedRun) describeWindows() string {
 	s := l.Summary
 	versions := float64(s.Versions)
-	text := fmt.Sprintf("Made a version every %s of %s, from %s updates on average, with a mean staleness of %s.",
-		chart.Time(s.VirtualSeconds/versions), l.NameClock(),
+	text := fmt.Sprintf("Made a version every %s%s, from %s updates on average, with a mean staleness of %s.",
+		chart.Time(s.VirtualSeconds/versions), qualifyTime(l.NameClock()),
 		chart.Number(float64(s.Updates.Committed)/versions), chart.Number(s.Staleness.Mean))
 	if s.Updates.Late > 0 {
 		text += " " + plural(s.Updates.Late, "update") + " came too late."

@@ -29,33 +29,40 @@ func singleRunPage(l loadedRun, c Comparison) page {
 		costSection(l).foldAway(),
 		reproduceSection(l).foldAway(),
 	)...)
+	methodsIndex := page{Sections: sections}.CountLeadingSections()
+	if l.hasFewMachines() {
+		methodsIndex = len(nonEmptySections(l.listOwnersSections(c)...))
+	}
 	return page{
-		Kicker:  fmt.Sprintf("weir · %s · %s · seed %d", kind, plural(uint64(s.Clients), "client"), s.Seed),
-		Title:   s.Name,
-		Alert:   l.statusAlert(),
-		Lede:    slices.Concat(l.listLeadingSentences(c), l.describeEmulation(), describeData([]loadedRun{l})),
-		Figures: l.keyStatistics(),
-		Sections: slices.Insert(sections, page{Sections: sections}.CountLeadingSections(),
-			nonEmptySections(methodsSection(l, sections))...),
-		Source: l.Dir, HasNavigation: true,
+		Kicker:   fmt.Sprintf("weir · %s · %s · seed %d", kind, plural(uint64(s.Clients), "client"), s.Seed),
+		Title:    s.Name,
+		Alert:    l.statusAlert(),
+		Lede:     slices.Concat(l.listLeadingSentences(c), l.describeEmulation(), describeData([]loadedRun{l})),
+		Figures:  l.keyStatistics(),
+		Sections: slices.Insert(sections, methodsIndex, nonEmptySections(methodsSection(l, sections))...),
+		Source:   l.Dir, HasNavigation: true,
 	}
 }
 
 // hasFewMachines reports whether the run's owner knows each of its clients as a machine.
 func (l loadedRun) hasFewMachines() bool { return MeasureThroughput(l.Loaded) != nil }
 
-// listMainSections returns the sections that are not folded away. The owner of a few machines first asks for the
-// result, each machine's share of the work, and what the run waited for.
+// listOwnersSections answers what the owner of a few machines asks first: the result, each machine's share of the
+// work, and what the run waited for.
+func (l loadedRun) listOwnersSections(c Comparison) []section {
+	return append(l.resultSections(c.Target), throughputSection(l), criticalPathSection(c.Runs[0]))
+}
+
+// listMainSections returns the sections that are not folded away.
 func (l loadedRun) listMainSections(c Comparison) []section {
 	run := c.Runs[0]
-	results, bias := l.resultSections(c.Target), biasSection(l)
 	incidents := []section{warningsSection(l), eventsSection(l), machinesSection(l, run)}
 	methods := []section{selectionSection(l), stalenessSection(l, run.Little), compressionSection(l)}
-	waits, timeline := criticalPathSection(run), timelineSection(l)
 	if l.hasFewMachines() {
-		return slices.Concat(results, []section{throughputSection(l), waits}, incidents, []section{timeline, bias}, methods)
+		return slices.Concat(l.listOwnersSections(c), incidents, []section{timelineSection(l), biasSection(l)}, methods)
 	}
-	return slices.Concat(results, []section{bias}, incidents, methods, []section{waits, timeline})
+	waits := []section{criticalPathSection(run), timelineSection(l)}
+	return slices.Concat(l.resultSections(c.Target), []section{biasSection(l)}, incidents, methods, waits)
 }
 
 // listLeadingSentences returns the run's result, and what has slowed it down.
@@ -274,11 +281,11 @@ func (l loadedRun) keyStatistics() []labelledValue {
 		if math.IsNaN(m.Best) && len(s.Sites) > 0 {
 			best.Value, best.Note = missingValueText, "no evaluation covers all sites"
 		}
-		f = append(
-			f,
-			best,
-			labelledValue{"Mean of the last " + l.describeLastEvaluations(m), chart.Number(m.Last10Mean), chart.Number(m.Final) + atEnd},
-		)
+		last := labelledValue{"Mean of the last " + l.describeLastEvaluations(m), chart.Number(m.Last10Mean), chart.Number(m.Final) + atEnd}
+		if IsPrepared(l.Loaded) { // a script validates so rarely that a mean would span its whole descent
+			last = labelledValue{capitalise(metricLabel(metric)) + atEnd, chart.Number(m.Final), ""}
+		}
+		f = append(f, best, last)
 		if c, each := s.ByClient[metric]; each && !IsPrepared(l.Loaded) {
 			f = append(f, labelledValue{
 				"Worst client", chart.Number(c.Worst),
