@@ -162,7 +162,8 @@ func (o *OpenRound) explainDelay(elapsed time.Duration, cfg *config.Config) (doi
 		training, download = time.Duration(d.TrainingSeconds)*time.Second, time.Duration(d.DownloadSeconds)*time.Second
 	}
 	trainer, hasTrainer := cfg.Problem.Config.(program.Config)
-	isTraining := o.Works && training >= elapsed/2
+	// A round that has not begun waits for the trainer too, if that still hangs in a cancelled round.
+	isTraining := (o.Works || o.Delays != nil) && training >= elapsed/2
 	switch {
 	case !o.Works && download >= elapsed/2:
 		return "download", "link"
