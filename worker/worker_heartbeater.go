@@ -69,6 +69,7 @@ type heartbeater struct {
 	warnedNoLeader  bool              // the warning about unanswered heartbeats was logged
 	hasClientStates bool              // a response has carried the state of a client
 	nameTakenSince  time.Time         // when this leader first said that another process has the worker's name; or zero
+	nameTakenTerm   uint64            // of that leader
 }
 
 // countToCoverClients returns the number of heartbeats needed to list all clients. A leader of
@@ -110,10 +111,10 @@ func (h *heartbeater) backOff() {
 // handleNameCollision waits while the leader says that another process holds this worker's name.
 // That process may be dead: the leader notices only when its lease expires, and every new leader
 // restarts the lease.
-func (h *heartbeater) handleNameCollision(holder string) error {
+func (h *heartbeater) handleNameCollision(holder string, term uint64) error {
 	switch now := time.Now(); {
-	case h.nameTakenSince.IsZero():
-		h.nameTakenSince = now
+	case h.nameTakenSince.IsZero() || term > h.nameTakenTerm: // the refusal may be the first sign of a new leader
+		h.nameTakenSince, h.nameTakenTerm = now, term
 		h.cfg.Log.Warn("another process holds this worker's name; waiting for its lease to expire", zap.String("why", holder))
 	case now.Sub(h.nameTakenSince) > h.leader.lengthenDuration(protocol.Lease+2*minHeartbeatTimeout):
 		return &RefusedError{h.cfg.Name, holder + ", which is still running; stop it, or give this worker its own name and clients"}

@@ -59,7 +59,7 @@ func TestANameCollisionOutlastsTheLease(t *testing.T) {
 				cfg: &Config{Log: zap.NewNop()}, leader: &leaderView{heartbeat: protocol.Beat{Stretch: protocol.ChooseStretch(workers)}},
 			}
 			began := time.Now()
-			for h.handleNameCollision("another process") == nil {
+			for h.handleNameCollision("another process", 1) == nil {
 				time.Sleep(time.Second)
 			}
 			if waited := time.Since(began); waited <= lease || waited > 2*lease {

@@ -139,7 +139,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	case g.answer.Refused != "":
 		return wrapRefusal(&RefusedError{w.Name, w.identity.explainRefusal(&g.answer)}, &g.answer)
 	case g.answer.Taken != "":
-		return w.heartbeats.handleNameCollision(g.answer.Taken)
+		return w.heartbeats.handleNameCollision(g.answer.Taken, g.answer.Term)
 	case g.answer.Term < w.leader.heartbeat.Term: // a response from a deposed leader
 		w.heartbeats.backOff()
 		return nil
