@@ -112,15 +112,12 @@ class Cycle:
     def _start_loader(self) -> Iterator[Any]:
         """Returns the epoch's batches from the position on, and checks their order."""
         watch = functools.partial(self._details.watch_first_batch, epoch=self.epoch)
+        if (loader := _find_indexed_loader(self._parts)) is None:
+            return _advance(watch(_iterate(self._loader)), self.position)
         # One batch is read in any case, because a sampler shuffles at its first use.
         skipped = max(0, self.position - 1)
-        if (loader := _find_indexed_loader(self._parts)) is None:
-            batches, skipped = watch(_iterate(self._loader)), 0
-        else:
-            with _replacing_sampler(loader, _LaterBatches(loader.batch_sampler, skipped, watch)):
-                batches = _iterate(self._loader)
-        deque(itertools.islice(batches, self.position - skipped), maxlen=0)
-        return batches
+        with _replacing_sampler(loader, _LaterBatches(loader.batch_sampler, skipped, watch)):
+            return _advance(_iterate(self._loader), self.position - skipped)
 
     def _set_epoch(self) -> None:
         for loader in self._parts:
@@ -204,6 +201,14 @@ def _has_workers(loader: Any) -> bool:
 def _iterate(loader: Any) -> Iterator[Any]:
     """Returns an iterator that stays exhausted, and that `iter` does not restart."""
     return (batch for batch in loader)
+
+
+def _advance(batches: Iterator[Any], count: int) -> Iterator[Any]:
+    """Drops batches. It always begins to read, since accelerate's loader starts only then."""
+    if count == 0:
+        return itertools.chain(list(itertools.islice(batches, 1)), batches)
+    deque(itertools.islice(batches, count), maxlen=0)
+    return batches
 
 
 def _with_samplers(owner: Any) -> Iterator[Any]:
