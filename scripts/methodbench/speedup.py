@@ -196,10 +196,15 @@ def find_speedup(train: Train, run: Run, goal: Result) -> tuple[float, float]:
     return speedup, speedup * slope * loss_error
 
 
-def measure_speedups(run: Run) -> dict[str, tuple[float, float]]:
+def measure_speedups(run: Run, round_steps: int | None) -> dict[str, tuple[float, float]]:
     """The guessed speed-ups only say where each search begins."""
     goal = measure_seeds(train_alone, run)
     seconds = STEPS / run.speed**0.55 * (1.2 if run.has_thin_links else 1)
+    if round_steps:
+        methods = POOLED | {"local": POOLED["local"] | {"steps_by_speed": round_steps}}
+        train = functools.partial(train_in_weir, methods)
+        speedup = find_speedup(train, replace(run, seconds=seconds), goal)
+        return {f"shared-data.yaml, rounds of {round_steps} steps": speedup}
     pooled, plain = (functools.partial(train_in_weir, methods) for methods in (POOLED, FINE_TUNE))
     speedups = {
         "shared-data.yaml": find_speedup(pooled, replace(run, seconds=seconds), goal),
@@ -211,8 +216,8 @@ def measure_speedups(run: Run) -> dict[str, tuple[float, float]]:
     return speedups
 
 
-def print_speedups(runs: list[Run]) -> None:
-    columns = [measure_speedups(run) for run in runs]
+def print_speedups(runs: list[Run], round_steps: int | None) -> None:
+    columns = [measure_speedups(run, round_steps) for run in runs]
     for method in columns[0]:
         speedups = [column[method] for column in columns]
         cells = [f"{speedup:.2f} ± {error:.2f}" for speedup, error in speedups]
@@ -239,6 +244,7 @@ def main() -> None:
     parser.add_argument("machines", nargs="*", default=list(MACHINES), help=", ".join(MACHINES))
     parser.add_argument("--task", action="append", choices=TASKS, help="by default all")
     parser.add_argument("--stress", action="store_true", help="losses with " + ", ".join(STRESSES))
+    parser.add_argument("--round-steps", type=int, help="only shared-data.yaml, with such rounds")
     args = parser.parse_args()
     if unknown := set(args.machines) - set(MACHINES):
         parser.error(f"no machines are called {min(unknown)}; they are {', '.join(MACHINES)}")
@@ -255,7 +261,7 @@ def main() -> None:
     for machines in args.machines:
         own = [replace(run, machines=machines) for run in runs]
         if not args.stress:
-            print_speedups(own)
+            print_speedups(own, args.round_steps)
             continue
         for stress in STRESSES:
             print_row(machines, stress, *(measure_stress(replace(r, stress=stress)) for r in own))
