@@ -9,7 +9,6 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
-	"strings"
 
 	"weir/cli/console"
 	"weir/cli/internal/display"
@@ -196,15 +195,13 @@ func (c *evaluateCmd) evaluateTable(ctx context.Context, term console.Terminal, 
 }
 
 // findLabelColumn returns the name that the label column had in training, or else the usual one. The
-// model file has it only for regression, and the run's description of its data for classes.
+// model file has it only for regression, and the run's summary for classes too.
 func findLabelColumn(m trainedModel, model *problem.Preprocessing) string {
 	if model.Target != nil {
 		return model.Target.Column
 	}
 	s, _, _ := record.ReadSummary(filepath.Dir(m.configPath))
-	_, described, _ := strings.Cut(s.Data, " classes in column ")
-	name, _, _ := strings.Cut(described, ": ")
-	return cmp.Or(name, "label")
+	return cmp.Or(s.LabelColumn, findLabelColumnOfRelease070(s.Data), "label")
 }
 
 // evaluationOfSummary returns the results of a run with evaluate.only.

@@ -108,7 +108,7 @@ func (c *workerCmd) Run(ctx context.Context, term console.Terminal) error {
 		fmt.Fprintf(term.Err, "%s hosts %d clients of %s; Ctrl-C stops it after the current rounds, a second Ctrl-C at once\n",
 			c.ID, len(clients), cfg.Name)
 	}
-	w.Log.Info(logline.WorkerStarts, zap.String("build", build.Version()), zap.Int("clients", len(clients)))
+	w.Log.Info("worker starts", zap.String("build", build.Version()), zap.Int("clients", len(clients)), logline.WorkerStarts.Field())
 	logDescription(w.Log, cfg)
 	err = serveRun(ctx, w, transport.DialConfig{Cluster: cluster, Name: c.ID, Keys: folder, Log: w.Log}.WithSharedDetector())
 	switch {

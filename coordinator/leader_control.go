@@ -28,7 +28,7 @@ func (l *leader[T]) controlHandler(ctx context.Context) func(transport.Message) 
 		case errors.Is(err, raft.ErrLeadershipLost) || errors.Is(err, raft.ErrNotLeader):
 			reply.Error = "the leader changed, so the command may or may not have taken effect: check weir status, and retry if needed"
 		case err != nil:
-			reply.Error = err.Error()
+			reply.Error, reply.IsClientUnknown = err.Error(), errors.As(err, new(protocol.UnknownClientError))
 		}
 		if m.Reply != "" {
 			l.n.publish(m.Reply, protocol.Encode(reply))
@@ -88,7 +88,7 @@ func (l *leader[T]) proposeRetirement(ctx context.Context, client uint32) error 
 	})
 	switch {
 	case !isKnown:
-		return fmt.Errorf("%s %d", protocol.NoSuchClient, client)
+		return protocol.UnknownClientError(fmt.Sprintf("%s %d", protocol.NoSuchClient, client))
 	case isPresent && !l.attendance.isAway(client):
 		return fmt.Errorf("cannot retire client %d while it is active: stop its worker first, and wait %v",
 			client, l.sessions.leaseDuration())

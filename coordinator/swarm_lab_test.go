@@ -400,7 +400,7 @@ func (s *swarmLab) order(c protocol.Control) (err error) {
 		if err = cmp.Or(failure, protocol.Decode(answer, &reply)); reply.Error != "" {
 			err = errors.New(reply.Error)
 		}
-		return err == nil || strings.HasPrefix(reply.Error, protocol.NoSuchClient) || n.runStatus().Stopped != ""
+		return err == nil || reply.IsClientUnknown || n.runStatus().Stopped != ""
 	})
 	return err
 }

@@ -490,6 +490,11 @@ func DecodeOffer(b []byte) (o Offer, part []byte, err error) {
 // NoSuchClient begins the error for a Control that names a client which never joined.
 const NoSuchClient = "the run has no client"
 
+// UnknownClientError is the text of that error. A Reply marks it with IsClientUnknown.
+type UnknownClientError string
+
+func (e UnknownClientError) Error() string { return string(e) }
+
 // Control is an operator's command: stop the run, add a node, remove one, make one the leader, or retire a client.
 type Control struct {
 	Name   string  // name of the intended run; the leader refuses commands for any other run
@@ -502,7 +507,8 @@ type Control struct {
 
 // Reply answers a Control or a Result.
 type Reply struct {
-	Error string `json:",omitempty"`
+	Error           string `json:",omitempty"`
+	IsClientUnknown bool   `json:",omitzero"` // Error is an UnknownClientError
 
 	// Window is set if the leader states Received, so that a worker may publish MaxInFlight frames of
 	// the initial model ahead of it. A Result without frames asks for Received.

@@ -165,6 +165,7 @@ type Summary struct {
 	Measures        []string               `json:"measures,omitempty"`       // metrics that a trainer declares, the most important first
 	Sites           []Site                 `json:"sites,omitempty"`          // results by site, on a cluster with clients.own_data
 	ClientNames     []string               `json:"client_names,omitempty"`   // by client: its site or user in the data set
+	LabelColumn     string                 `json:"label_column,omitempty"`   // of the sites' own tables
 	Refusals        string                 `json:"refusals,omitempty"`       // the sites that refused the run, and why; added by weir fetch
 	TimeToTarget    *TimeToTarget          `json:"time_to_target,omitempty"`
 	Updates         UpdateCounts           `json:"updates"`

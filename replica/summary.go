@@ -58,6 +58,9 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		s.Choices = slices.Clone(r.Problem.Choices)
 		s.Partition, s.ClientNames, s.CodeDigest = r.Problem.Partition, r.Problem.ClientNames, r.Problem.CodeDigest
 		s.XStarDistance = distanceToOptimum(x, r.Problem.Optimum)
+		if schema := r.Problem.Schema; schema != nil {
+			s.LabelColumn = schema.Label
+		}
 	}
 	for i := uint32(0); clients <= 1000 && int(i) < clients; i++ {
 		k := l.Standing(i)

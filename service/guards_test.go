@@ -65,8 +65,11 @@ func TestOthersReadNoErrorOfASite(t *testing.T) {
 		}
 		s := RunStatus{Run: w.Runs[0], Waits: w.plan.Waits[1]}
 		before := s.Waits + s.Result
+		if strings.Contains(s.Result, "refused the run") != (s.Refusals == "a refused the run (why)") {
+			t.Errorf("%s: the result %q has the refusals %q", c.events, s.Result, s.Refusals)
+		}
 		s.Redact(&w.plan)
-		if !strings.Contains(before, reason) || s.Waits+s.Result != c.want || strings.Contains(s.PublicResult, reason) {
+		if !strings.Contains(before, reason) || s.Waits+s.Result != c.want || strings.Contains(s.PublicResult+s.Refusals, reason) {
 			t.Errorf("%s: %q becomes %+v, want %q", c.events, before, s, c.want)
 		}
 	}

@@ -111,7 +111,7 @@ type RunStatus struct {
 func (s *RunStatus) Redact(p *Plan) {
 	s.Waits = cmp.Or(p.publicWaits[s.Number], s.Waits)
 	s.Result = cmp.Or(s.PublicResult, cutReasonOfRelease070(s.Result))
-	s.Metric, s.Sites = Metric{}, nil
+	s.Metric, s.Sites, s.Refusals = Metric{}, nil, ""
 	if s.State == Failed {
 		s.Result = ""
 	}

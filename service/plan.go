@@ -161,12 +161,15 @@ func (p *planner) finishIfEnded(r *Run) bool {
 	result := Run{Number: r.Number, PublicResult: end.Why, Metric: end.Metric}
 	switch {
 	case len(r.Servers) == 0: // see failQueuedRun
-		end.Why = cmp.Or(t.describeRefusals(), "its sites refused it")
+		result.Refusals = t.describeRefusals()
+		end.Why = cmp.Or(result.Refusals, "its sites refused it")
 	case end.State == Stopped && r.isRefused(&t):
-		end.State, end.Why = Failed, strings.TrimSuffix(t.describeRefusals()+"; "+end.Why, "; ")
+		result.Refusals = t.describeRefusals()
+		end.State, end.Why = Failed, strings.TrimSuffix(result.Refusals+"; "+end.Why, "; ")
 	case end.State != Failed && len(t.refusingSites) > 0:
 		result.PublicResult = strings.TrimPrefix(end.Why+"; "+t.withoutReasons().describeRefusals(), "; ")
-		end.Why = strings.TrimPrefix(end.Why+"; "+t.describeRefusals(), "; ")
+		result.Refusals = t.describeRefusals()
+		end.Why = strings.TrimPrefix(end.Why+"; "+result.Refusals, "; ")
 	}
 	result.State, result.Result = end.State, end.Why
 	if end.State == Failed { // a trainer's error may quote data

@@ -59,6 +59,7 @@ type Run struct {
 	Participants []string `json:"participants,omitempty"`  // member keys of the sites that were ever admitted to the run
 	Deleted      bool     `json:"deleted,omitzero"`        // the run is a tombstone
 	PublicResult string   `json:"public_result,omitempty"` // Result without the sites' reasons; empty up to release 0.7.0
+	Refusals     string   `json:"refusals,omitempty"`      // the part of Result that names the refusing sites; likewise
 }
 
 // Metric is the value of an evaluation metric.
@@ -170,7 +171,7 @@ func (st *State) applyToRun(c *Command) error {
 		r.State = Stopping
 	case c.Kind == CmdFinish && r.State.IsActive() && to.State.IsFinished():
 		r.finish(to.State, to.Result, c.Time)
-		r.Metric, r.PublicResult = to.Metric, to.PublicResult
+		r.Metric, r.PublicResult, r.Refusals = to.Metric, to.PublicResult, to.Refusals
 	default:
 		return fmt.Errorf("%w %s to run %d in state %s", ErrInvalidCommand, c.Kind, r.Number, r.State)
 	}

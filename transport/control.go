@@ -36,6 +36,9 @@ func SendControl(ctx context.Context, cluster config.Cluster, operator *keys.Fol
 	if err := protocol.Decode(answer, &reply); err != nil {
 		return err
 	}
+	if reply.IsClientUnknown || isClientUnknownInRelease070(reply) {
+		return protocol.UnknownClientError(reply.Error)
+	}
 	if reply.Error != "" {
 		return errors.New(reply.Error)
 	}

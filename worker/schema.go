@@ -10,6 +10,7 @@ import (
 
 	"weir/config"
 	"weir/internal/build"
+	"weir/internal/logline"
 	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
@@ -65,7 +66,7 @@ func (c *Config) negotiateTableSchema(ctx context.Context, table *problem.TableS
 		case s.Schema != nil:
 			return s.Schema, nil
 		case s.Stopped != "":
-			c.Log.Info("the run has stopped", zap.String("by", s.Stopped))
+			c.Log.Info("the run has stopped", zap.String("by", s.Stopped), logline.RunHasStopped.Field())
 			return nil, cmp.Or(c.checkResult(s.Stopped), errRunStopped)
 		}
 	}

@@ -58,7 +58,7 @@ func (d *drain[T]) advance() bool {
 		d.expediteHeartbeat()
 	}
 	if late := !time.Now().Before(d.deadline); late && !all {
-		d.cfg.Log.Warn(logline.DrainTimedOut + "; use a longer --drain to wait for them")
+		d.cfg.Log.Warn("drain timed out before all rounds were finished; use a longer --drain to wait for them", logline.DrainTimedOut.Field())
 		return true
 	}
 	return all

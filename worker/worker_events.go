@@ -86,7 +86,8 @@ func (w *worker[T]) runEventLoop(ctx context.Context) error {
 			return err
 		}
 	}
-	w.Log.Info(logline.RunHasStopped, zap.String("by", w.leader.heartbeat.Stopped), zap.Uint64("version", w.leader.heartbeat.Version))
+	w.Log.Info("the run has stopped", zap.String("by", w.leader.heartbeat.Stopped), zap.Uint64("version", w.leader.heartbeat.Version),
+		logline.RunHasStopped.Field())
 	return nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -190,7 +189,8 @@ func getJSON(ctx context.Context, client *http.Client, url, token string, into a
 	if response.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(body, 200)) //nolint:errcheck // a partial error text is still useful
 		message := fmt.Sprintf("%s: %s: %s", url, response.Status, text)
-		return &httpError{response.StatusCode, startingNode(response.Header, string(text)), message}
+		starting := cmp.Or(response.Header.Get(nodeStartingHTTPHeader), findStartingNodeOfRelease020(string(text)))
+		return &httpError{response.StatusCode, starting, message}
 	}
 	text, err := io.ReadAll(body)
 	if err != nil {
@@ -204,18 +204,6 @@ type httpError struct {
 	status       int
 	startingNode string // ID of the node if it is still starting
 	message      string
-}
-
-// startingNode returns the ID of the node whose error response says that it is starting, or "".
-func startingNode(header http.Header, body string) string {
-	if id := header.Get(nodeStartingHTTPHeader); id != "" {
-		return id
-	}
-	// Nodes of 0.1.0 and 0.2.0 send no header. Their text cannot change any more.
-	if id, _, found := strings.Cut(body, " is starting: "); found {
-		return id
-	}
-	return ""
 }
 
 func (e *httpError) Error() string { return e.message }

@@ -97,6 +97,7 @@ def test_pooled_metrics_are_those_of_the_joined_data(way, tmp_path):
         final = {name: m["final"] for name, m in summary["metrics"].items()}
         check_metrics(final, summary["classification"]["confusion"], record, joined)
         assert summary["best_model"]["metric"] == "test_roc_auc"
+        assert summary["label_column"] == "outcome"
         assert "Confusion matrix" in (record.folder / "report.html").read_text()
         if way is Service:
             outputs = [machines.run("ada", "evaluate", "team:1", "--json")]

@@ -2,8 +2,8 @@ package server
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
-	"strings"
 	"sync"
 
 	"weir/protocol"
@@ -62,7 +62,7 @@ func (h *runHost) retireRemovedSites(ctx context.Context, r *service.Run, p *kee
 			order, dir := protocol.Control{Name: r.Name, Retire: &client}, filepath.Join(p.Dir, operatorFolder)
 			h.tasks.Go(func() {
 				err := sendControl(ctx, node, dir, order)
-				if err != nil && !strings.Contains(err.Error(), protocol.NoSuchClient) { // such a site never joined
+				if err != nil && !errors.As(err, new(protocol.UnknownClientError)) { // such a site never joined
 					known.Delete(client)
 				}
 			})

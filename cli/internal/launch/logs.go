@@ -154,7 +154,7 @@ func scanTrainerLog(log io.Reader, restart func(), visit func(trainerEntry)) {
 		case len(columns) < 4:
 		case columns[2] == worker.TrainerLogName:
 			entry = columns[3]
-		case columns[2] == logline.WorkerStarts: // it has no logger
+		case logline.WorkerStarts.IsIn(line.Text):
 			restart()
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -102,7 +101,7 @@ func (f *Run) Download(ctx context.Context, dir string) error {
 	if _, err := NewLogMirror(f, dir).Update(ctx); err != nil {
 		return err
 	}
-	if err := record.AddRefusals(dir, siteRefusalsPattern.FindString(f.Result)); err != nil {
+	if err := record.AddRefusals(dir, cmp.Or(f.Refusals, findRefusalsOfRelease070(f.Result))); err != nil {
 		return err
 	}
 	loaded, err := record.Open(dir)
@@ -127,9 +126,6 @@ func (f *Run) RelativizeConfig(dir string) error {
 	prefix := filepath.Join(keeper.RunFolder(queue, f.Number), member.BundleFolder) + string(filepath.Separator)
 	return os.WriteFile(path, []byte(strings.ReplaceAll(string(text), prefix, "")), 0o666)
 }
-
-// siteRefusalsPattern matches the part of a service run's result that names the refusing sites.
-var siteRefusalsPattern = regexp.MustCompile(`\b[^;]* refused the run( \(.*\))?`)
 
 // ObtainBundle returns a folder with the run's unpacked bundle. The local queue deletes a bundle
 // with its environment variables when the run ends, but keeps the unpacked files.

@@ -202,7 +202,7 @@ func (s *backend) Pause(ctx context.Context) error {
 	if err := h.stopProcesses(ctx, alive, io.Discard); err != nil {
 		return err
 	}
-	hasTimedOut := func(p processState) bool { return strings.Contains(p.logEnd, logline.DrainTimedOut) }
+	hasTimedOut := func(p processState) bool { return logline.DrainTimedOut.IsIn(p.logEnd) }
 	if late := h.inspectProcesses(ctx, selectRole(alive, workerRole)).selectProcesses(hasTimedOut); len(late) > 0 {
 		fmt.Fprintf(s.term.Err, "weir: warning: %s stopped within a round, whose steps may be lost: "+
 			"to make later pauses wait longer, continue with %s --drain TIME\n", words.ShortList(listIDs(late)), s.FormatCommand("start"))

@@ -135,7 +135,7 @@ const (
 
 // describeProcess returns the phase of one of the processes, and a sentence about it.
 func (in inspection) describeProcess(s processState) (phase, string) {
-	isWorkerDone := s.Role == workerRole && (in.findOutcome() != "" && s.status == "0" || strings.Contains(s.logEnd, logline.RunHasStopped))
+	isWorkerDone := s.Role == workerRole && (in.findOutcome() != "" && s.status == "0" || logline.RunHasStopped.IsIn(s.logEnd))
 	switch {
 	case s.err != nil:
 		return phaseUnreachable, fmt.Sprintf("%s is on a machine that does not answer: %v", s.ID, s.err)
