@@ -62,7 +62,7 @@ func (r hostedRun) run(ctx context.Context) error {
 	}
 	if r.Compare {
 		err = arg.withBackend(r.term, func(l *launch.Launch, b launch.Backend) error {
-			return r.compare(ctx, l, b, out, time.Since(began))
+			return r.printComparison(ctx, l, b, out, time.Since(began))
 		})
 	}
 	if deleteErr := (&launchDeleteCmd{launchArg: arg}).Run(ctx, silent); deleteErr != nil {
@@ -115,8 +115,8 @@ func removeUnstartedLaunch(dir string) error {
 	return os.RemoveAll(dir)
 }
 
-// compare runs the script alone on the fastest machine, and prints both results.
-func (r hostedRun) compare(ctx context.Context, l *launch.Launch, b launch.Backend, out string, took time.Duration) error {
+// printComparison runs the script alone on the fastest machine, and prints both results.
+func (r hostedRun) printComparison(ctx context.Context, l *launch.Launch, b launch.Backend, out string, took time.Duration) error {
 	loaded, err := record.Open(out)
 	if err != nil {
 		return err

@@ -65,7 +65,7 @@ func (r simulatedRun) run(ctx context.Context) error {
 	if err := (&simCmd{Config: path, Set: r.Set, Out: out, showsOneScript: true}).Run(ctx, r.term); err != nil {
 		return err
 	}
-	return r.compare(out, step, baseline)
+	return r.printComparison(out, step, baseline)
 }
 
 // loadConfig writes and loads the config for machines whose steps take the given multiples of a time.
@@ -121,20 +121,22 @@ func (r simulatedRun) measureStep(ctx context.Context) (time.Duration, error) {
 	return max(time.Microsecond, time.Duration(fastest.StepSeconds*float64(time.Second))), nil
 }
 
-// withoutScratchPaths drops the advice of an error that refers to a run which is about to be deleted.
+// withoutScratchPaths cuts each line of an error before the first clause that names a folder which is about to be deleted.
 func withoutScratchPaths(err error, scratch string) error {
 	var lines []string
-	for line := range strings.Lines(err.Error()) {
-		line, _, _ = strings.Cut(strings.TrimRight(line, "\n"), "; its log: "+scratch)
-		if !strings.Contains(line, scratch) {
+	for line := range strings.SplitSeq(err.Error(), "\n") {
+		before, _, hasPath := strings.Cut(line, scratch)
+		if end := strings.LastIndex(before, "; "); !hasPath {
 			lines = append(lines, line)
+		} else if end >= 0 {
+			lines = append(lines, before[:end])
 		}
 	}
 	return errors.New(strings.Join(lines, "\n"))
 }
 
-// compare prints the simulated time beside that of the fastest machine alone, whose metrics are known with --compare.
-func (r simulatedRun) compare(out string, step time.Duration, baseline alone.Outcome) error {
+// printComparison prints the simulated time beside that of the fastest machine alone, whose metrics are known with --compare.
+func (r simulatedRun) printComparison(out string, step time.Duration, baseline alone.Outcome) error {
 	if err := baseline.CopyLog(out); err != nil {
 		return err
 	}

@@ -37,8 +37,8 @@ type clockPause struct {
 	since    time.Duration // when that cause began
 }
 
-// update takes what blocks the run now.
-func (p *clockPause) update(cause blockage, now time.Duration, restartsWorkers bool) {
+// recordBlockage takes what blocks the run now.
+func (p *clockPause) recordBlockage(cause blockage, now time.Duration, restartsWorkers bool) {
 	if cause != p.cause {
 		p.cause, p.since = cause, now
 	}
@@ -66,7 +66,7 @@ func (l *leader[T]) followBlockages(ctx context.Context) error {
 			cause = blockedByRetries
 		}
 	})
-	l.clockPause.update(cause, l.sessions.leaseClock.now, cfg.RestartsWorkers)
+	l.clockPause.recordBlockage(cause, l.sessions.leaseClock.now, cfg.RestartsWorkers)
 	isTimeUp := time.Duration(now)+protocol.HelloEvery >= time.Duration(cfg.Run.Stop.Time)
 	if hasGivenUp := cause == blockedByAbsence && !l.clockPause.isActive; hasGivenUp && isTimeUp && cfg.RestartsWorkers {
 		l.failures.stopReason = replica.Failure("stop.time has passed while no worker could start: see the workers' logs")

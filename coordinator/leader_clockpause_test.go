@@ -88,7 +88,7 @@ func TestAClockPauseIsBounded(t *testing.T) {
 		{time.Hour, unblocked, false},
 		{2 * time.Hour, blockedByRetries, true},
 	} {
-		if p.update(step.cause, step.at, false); p.isActive != step.isActive {
+		if p.recordBlockage(step.cause, step.at, false); p.isActive != step.isActive {
 			t.Errorf("at %v the pause is active: %v", step.at, p.isActive)
 		}
 	}

@@ -139,7 +139,7 @@ func (l *leader[T]) publishProgress() {
 		view := l.sessions.newView(l.waits.trackWait(l.decideProgressLocked(s).Wait, now, describe))
 		listOpen := func() finding.Evidence { return l.listOpenWorkLocked(s, view.wait) }
 		if !s.Finished {
-			view.findings = append(view.findings, l.standstill.track(markProgress(s, view.steps), now, listOpen))
+			view.findings = append(view.findings, l.standstill.findStandstill(markProgress(s, view.steps), now, listOpen))
 		}
 		l.sessions.view.Store(view)
 	})

@@ -37,8 +37,8 @@ type standstillWatch struct {
 	age    time.Duration   // that stated has
 }
 
-// track returns the finding of a standstill, or the zero one. listOpen returns its evidence.
-func (w *standstillWatch) track(mark progressMark, now time.Duration, listOpen func() finding.Evidence) finding.Finding {
+// findStandstill returns the finding of a standstill, or the zero one. listOpen returns its evidence.
+func (w *standstillWatch) findStandstill(mark progressMark, now time.Duration, listOpen func() finding.Evidence) finding.Finding {
 	if mark != w.mark {
 		*w = standstillWatch{log: w.log, mark: mark, since: now}
 	}

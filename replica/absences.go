@@ -96,7 +96,7 @@ func (s *State[T]) checkAgreement(c *ledger.Command, d *ledger.Decision) {
 		return
 	}
 	j.Absences.HasLeftSimulation = true
-	j.raise(finding.New(finding.UnlikeSimulation, cause).Of(c.Client).With(finding.Evidence{"version": s.Ledger.Version()}))
+	j.raiseFinding(finding.New(finding.UnlikeSimulation, cause).Of(c.Client).With(finding.Evidence{"version": s.Ledger.Version()}))
 }
 
 // listAbsenceFindings says which versions lack some clients, and why a run has ended for lack of them.

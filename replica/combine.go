@@ -68,7 +68,7 @@ func (r *Run[T]) Combined(next []T, state []byte) *ledger.Decision {
 	d := r.tallyDecision(now, r.machine.Combine(next))
 	isClamped := proposesStatistics && d.Commit != nil && r.Ledger.Rules().AveragesValues()
 	if isClamped && !r.Journal.Findings.Has(finding.ClampedBuffer) {
-		r.Journal.raise(checkClampedBuffer(r.Problem.Tensors, next, r.Model.Exact()))
+		r.Journal.raiseFinding(checkClampedBuffer(r.Problem.Tensors, next, r.Model.Exact()))
 	}
 	return d
 }

@@ -113,7 +113,7 @@ func (r *Run[T]) judgeCoverage(version uint64) evaluationUse {
 		// A site that never joins would leave the run without a best model. Both that and stop.patience compare
 		// evaluations only with each other, while a target is a value for all data.
 		c.IsBestProvisional = isCompared && !c.HasDecidedAll
-		r.Journal.raise(c.checkStop(&r.config.Stop))
+		r.Journal.raiseFinding(c.checkStop(&r.config.Stop))
 		if c.IsBestProvisional {
 			return decidesBest
 		}

@@ -25,7 +25,7 @@ func (j *Journal) recordDeparture(c *ledger.Command) {
 	}
 	j.Exhausted[c.Client] = true
 	if site, isCutShort := strings.CutPrefix(c.Why, ledger.LeftWithMember); isCutShort {
-		j.raise(finding.New(finding.GroupCutShort, nil).On(site))
+		j.raiseFinding(finding.New(finding.GroupCutShort, nil).On(site))
 	}
 }
 

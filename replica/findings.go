@@ -18,8 +18,8 @@ import (
 // release 0.7.0 have these flags, and no findings.
 type Watch struct{ HasFallen, HasRareReporter bool }
 
-// raise records a finding unless it is the zero one or is known, and reports whether it exists.
-func (j *Journal) raise(f finding.Finding) (exists bool) {
+// raiseFinding records a finding unless it is the zero one or is known, and reports whether it exists.
+func (j *Journal) raiseFinding(f finding.Finding) (exists bool) {
 	if f.Kind == "" {
 		return false
 	}

@@ -273,7 +273,7 @@ func (j *Journal) limitReportedMetrics(all problem.Metrics) *problem.Metrics {
 		case len(j.Reported) < problem.MostReported:
 			kept, j.Reported = append(kept, m), append(j.Reported, m.Name)
 		case !j.Findings.Has(finding.TooManyMetrics):
-			j.raise(finding.New(finding.TooManyMetrics, finding.Evidence{"limit": problem.MostReported}))
+			j.raiseFinding(finding.New(finding.TooManyMetrics, finding.Evidence{"limit": problem.MostReported}))
 		}
 	}
 	return &kept
@@ -323,10 +323,10 @@ func (j *Journal) recordVersion(c *ledger.Commit, m ledger.Motion, wallSeconds f
 				j.Zero++
 			}
 		}
-		j.raise(j.Balance.addCommit(c))
-		j.raise(j.Steps.addStep(m, &row))
+		j.raiseFinding(j.Balance.addCommit(c))
+		j.raiseFinding(j.Steps.addStep(m, &row))
 		if forgotten := j.Exhausted.keepAbsent(c.Forgotten); len(forgotten) > 0 {
-			j.raise(finding.New(finding.ForgottenClients, nil).Of(forgotten...).About(nameVersion(c.Version)))
+			j.raiseFinding(finding.New(finding.ForgottenClients, nil).Of(forgotten...).About(nameVersion(c.Version)))
 		}
 		if j.Compressed && len(j.Pending) > 0 {
 			row.Contraction, row.ErrorNorm = 0, 0

@@ -57,7 +57,7 @@ func (r *Run[T]) Decide(c ledger.Command, update ...[]byte) *ledger.Decision {
 		r.Journal.Lost.recordLeave(&c, r.Ledger)
 	}
 	if r.Ledger.IsResized(&c) && !r.Journal.HidesSizes {
-		r.Journal.raise(checkResize(&c, r.Ledger))
+		r.Journal.raiseFinding(checkResize(&c, r.Ledger))
 	}
 	if c.Kind == ledger.Flush && c.Seq == r.Ledger.Version()+1 && len(r.Journal.Exhausted) == 0 &&
 		semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
@@ -113,15 +113,15 @@ func (r *Run[T]) Version(c *ledger.Commit, wall float64) (record.VersionRow, err
 	if c == nil {
 		j.LagMeter = startLagMeter(r.Model, &r.config)
 	} else {
-		j.raise(j.WindowCheck.addCommit(c, r.Model.Motion().Rate, r.Ledger, &r.config))
+		j.raiseFinding(j.WindowCheck.addCommit(c, r.Model.Motion().Rate, r.Ledger, &r.config))
 		if !j.Watch.HasRareReporter && !j.HidesSizes && !ownsBlocks(&r.config) {
-			j.Watch.HasRareReporter = j.raise(diagnose.CheckRareReporter(&r.config, r.Ledger, r.Done(c.Time)))
+			j.Watch.HasRareReporter = j.raiseFinding(diagnose.CheckRareReporter(&r.config, r.Ledger, r.Done(c.Time)))
 		}
-		j.raise(j.Transfers.checkCost(c.Updates, j.Plans, &r.config))
+		j.raiseFinding(j.Transfers.checkCost(c.Updates, j.Plans, &r.config))
 	}
 	row, err := j.recordVersion(c, r.Model.Motion(), wall, r.Evaluates(c))
 	if row.Version == zeroWeightsVersion && r.Ledger.Stopped() == "" {
-		j.raise(r.checkZeroWeights())
+		j.raiseFinding(r.checkZeroWeights())
 	}
 	return row, err
 }
@@ -139,7 +139,7 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 	}
 	if j := r.Journal; !j.Watch.HasFallen && !ownsBlocks(&r.config) {
 		name := r.earlyStoppingMetric()
-		j.Watch.HasFallen = j.raise(diagnose.CheckFall(&r.config, name, j.Metrics[name], version))
+		j.Watch.HasFallen = j.raiseFinding(diagnose.CheckFall(&r.config, name, j.Metrics[name], version))
 	}
 	if use == decidesNothing {
 		return ledger.Command{}, nil

@@ -23,6 +23,6 @@ func WarnOfLateRates[T vec.Float](r *Run[T], earlierConfig []byte) {
 	first, version := own.ListRateChanges().FindFirstDifference(own.LR, earlier.ListRateChanges()), r.Ledger.Version()
 	if first < version || first == version && r.Ledger.Started() && r.Ledger.Stopped() == "" {
 		evidence := finding.Evidence{"key": config.RateChangesKey, "stated": first}
-		r.Journal.raise(finding.New(finding.LateRate, evidence).About(nameVersion(version)))
+		r.Journal.raiseFinding(finding.New(finding.LateRate, evidence).About(nameVersion(version)))
 	}
 }

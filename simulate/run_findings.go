@@ -36,8 +36,8 @@ func (o *Options) listLastingFindings(c *config.Config) []finding.Finding {
 	return slices.DeleteFunc(diagnose.Disclose(c, false, all), finding.Finding.IsPassing)
 }
 
-// exchange passes on the findings since the last call.
-func (r *findingRelay) exchange(j *replica.Journal, c *config.Config, o *Options) {
+// exchangeFindings passes on the findings since the last call.
+func (r *findingRelay) exchangeFindings(j *replica.Journal, c *config.Config, o *Options) {
 	if _, revision := o.inbox.List(); revision != r.revision || !r.hasMerged {
 		r.revision, r.hasMerged = revision, true
 		j.Relayed.Merge(finding.Relay{Code: o.Code, Findings: o.listLastingFindings(c)})

@@ -53,7 +53,7 @@ func (r *run[T]) recordVersion(c *ledger.Commit) (next ledger.Command, err error
 	if err == nil && evaluates {
 		next, err = r.recordEvaluation(number, metrics)
 	}
-	r.findings.exchange(r.replica.Journal, &r.config, &r.opt)
+	r.findings.exchangeFindings(r.replica.Journal, &r.config, &r.opt)
 	if err == nil && r.opt.Progress != nil {
 		row.Metrics = r.replica.Journal.Latest
 		r.opt.Progress(Progress{
@@ -140,12 +140,12 @@ func (r *run[T]) result(err error) Result {
 		stopped = ending.Error
 	}
 	r.rounds.recordUnfinishedTime()
-	r.findings.exchange(r.replica.Journal, &r.config, &r.opt)
+	r.findings.exchangeFindings(r.replica.Journal, &r.config, &r.opt)
 	s := r.replica.Summary(replica.End{
 		Kind: "sim", Now: r.timeline.now, Wall: r.elapsedSeconds(), StoppedBy: stopped, Error: err, Epochs: r.clients.feedbackResetCount,
 	})
 	if diverged != nil {
-		s.Divergence = diverged.explain()
+		s.Divergence = diverged.describeCause()
 	}
 	s.Extra = map[string]float64{"events": float64(r.counters.Events)}
 	result := Result{Summary: s, Saved: r.checkpoints.checkpointExists, States: r.clients.finalClientStates()}

@@ -94,10 +94,10 @@ type DivergedError struct {
 }
 
 func (e *DivergedError) Error() string {
-	return fmt.Sprintf("diverged after version %d: %s", e.Version, e.explain())
+	return fmt.Sprintf("diverged after version %d: %s", e.Version, e.describeCause())
 }
 
-func (e *DivergedError) explain() string {
+func (e *DivergedError) describeCause() string {
 	why := e.Why
 	if e.Client >= 0 {
 		why = fmt.Sprintf("the loss or the update of client %d is not a number", e.Client)

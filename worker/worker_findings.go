@@ -91,8 +91,8 @@ func (s *findingSender) buildRelay(term uint64) *finding.Relay {
 	return r
 }
 
-// acknowledge notes that the leader of a term has answered a heartbeat with r, which may be nil.
-func (s *findingSender) acknowledge(r *finding.Relay, term uint64) {
+// acknowledgeSent notes that the leader of a term has answered a heartbeat with r, which may be nil.
+func (s *findingSender) acknowledgeSent(r *finding.Relay, term uint64) {
 	if r == nil || term != s.term {
 		return
 	}

@@ -152,7 +152,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	w.heartbeats.nameTakenSince = time.Time{}
 	w.handleLeaderHeartbeat(g.answer.Beat)
 	w.heartbeats.lists.RecordExchange(&g.hello, &g.answer)
-	w.findings.acknowledge(g.hello.Findings, g.answer.Term)
+	w.findings.acknowledgeSent(g.hello.Findings, g.answer.Term)
 	w.timer.recordReply(g)
 	w.leader.term, w.leader.maxUngrantedBytes = g.answer.Term, g.answer.MaxUngrantedBytes
 	if w.joinedAt.IsZero() {

@@ -28,7 +28,7 @@ func TestTheMachinesPayOnlyWithTimeAndResult(t *testing.T) {
 		{loss, outcome(50, 220, 0.4), "did not pay: the run took 200%"}, // the start counts
 		{loss, outcome(50, 55), "paid if those lines show the same result"},
 	} {
-		if got := judge(c.metric, baseline, c.run); !strings.Contains(got, c.want) {
+		if got := describeVerdict(c.metric, baseline, c.run); !strings.Contains(got, c.want) {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}

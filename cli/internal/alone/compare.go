@@ -38,7 +38,7 @@ func Compare(l *record.Loaded, baseline, run Outcome) []string {
 		if hasTotals {
 			fmt.Fprint(table, "\t", console.FormatSeconds(o.TotalSeconds))
 		}
-		if final, best, isMeasured := metric.summarise(o); isMeasured {
+		if final, best, isMeasured := metric.findFinalAndBest(o); isMeasured {
 			fmt.Fprintf(table, "\t%.4g\t%.4g", final, best)
 		}
 	}
@@ -52,7 +52,7 @@ func Compare(l *record.Loaded, baseline, run Outcome) []string {
 			}
 		}
 	}
-	return append(lines, judge(metric, baseline, run))
+	return append(lines, describeVerdict(metric, baseline, run))
 }
 
 // metric is what both the run and the script alone have measured. Its name is empty if there is none.
@@ -68,14 +68,14 @@ func findSharedMetric(l *record.Loaded, baseline Outcome) metric {
 	}
 	for _, name := range names {
 		m := metric{name, l.Summary.Metrics[name].Larger}
-		if _, _, isMeasured := m.summarise(baseline); isMeasured {
+		if _, _, isMeasured := m.findFinalAndBest(baseline); isMeasured {
 			return m
 		}
 	}
 	return metric{}
 }
 
-func (m metric) summarise(o Outcome) (final, best float64, isMeasured bool) {
+func (m metric) findFinalAndBest(o Outcome) (final, best float64, isMeasured bool) {
 	for _, evaluation := range o.Evaluations {
 		value, isReported := evaluation[m.name]
 		if !isReported {
@@ -88,15 +88,15 @@ func (m metric) summarise(o Outcome) (final, best float64, isMeasured bool) {
 	return final, best, isMeasured
 }
 
-// judge says whether the machines have paid: they must be done sooner, with about the same result.
-func judge(m metric, baseline, run Outcome) string {
+// describeVerdict says whether the machines have paid: they must be done sooner, with about the same result.
+func describeVerdict(m metric, baseline, run Outcome) string {
 	share := cmp.Or(run.TotalSeconds, run.TrainingSeconds) / cmp.Or(baseline.TotalSeconds, baseline.TrainingSeconds)
 	took := fmt.Sprintf("the run took %.0f%% of the time", 100*share)
 	if run.TotalSeconds > 0 {
 		took += " for the whole command"
 	}
-	_, own, hasOwn := m.summarise(baseline)
-	_, reached, hasReached := m.summarise(run)
+	_, own, hasOwn := m.findFinalAndBest(baseline)
+	_, reached, hasReached := m.findFinalAndBest(run)
 	loss := (reached - own) / math.Abs(own)
 	if m.isLarger {
 		loss = -loss

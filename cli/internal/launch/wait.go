@@ -138,8 +138,8 @@ type StatusReader interface {
 // slowObservation is the duration from which an observation would leave a gap in the progress.
 const slowObservation = 4 * time.Second
 
-// observe calls b.Observe, and keeps showing the run while that is slow.
-func (p *statusPrinter) observe(ctx context.Context, b Backend) (State, error) {
+// observeLaunch calls b.Observe, and keeps showing the run while that is slow.
+func (p *statusPrinter) observeLaunch(ctx context.Context, b Backend) (State, error) {
 	if reader, canRead := b.(StatusReader); canRead {
 		var reading sync.WaitGroup
 		defer reading.Wait()
@@ -209,7 +209,7 @@ func (l *Launch) observeSettled(ctx context.Context, term console.Terminal, b Ba
 	if err := l.reloadFolder(); err != nil {
 		return s, err
 	}
-	s, err = printer.observe(ctx, b)
+	s, err = printer.observeLaunch(ctx, b)
 	awaitsClients := s.Status != nil && s.Status.Stall != "" && s.Status.Wait != nil && len(s.Status.Wait.Clients) > 0
 	if err == nil && (s.Stage == Failed || awaitsClients) {
 		err = l.WithLock(ctx, term, func() (err error) {

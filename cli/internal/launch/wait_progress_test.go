@@ -34,7 +34,7 @@ func TestProgressContinuesWhileAMachineIsSilent(t *testing.T) {
 		var out strings.Builder
 		p := statusPrinter{out: &out, name: "a", format: func(s web.Status) string { return fmt.Sprint("version ", s.Version) }}
 		p.attendance.NameMachine = func(string) string { return "gpu2" }
-		if _, err := p.observe(t.Context(), &hangingBackend{}); err != nil {
+		if _, err := p.observeLaunch(t.Context(), &hangingBackend{}); err != nil {
 			t.Fatal(err)
 		}
 		said := out.String()
