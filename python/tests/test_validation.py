@@ -9,6 +9,7 @@ torch = pytest.importorskip("torch")
 
 from torch.utils.data import DataLoader
 
+from weir._protocol import notices
 from weir._script import validation, validation040
 from weir._script.written_files import watch_files
 from weir._torch.ranks import Ranks
@@ -146,10 +147,8 @@ def test_transformers(tmp_path, has_names):
     assert trainer.calls > 0
 
 
-@pytest.mark.parametrize("needed", [["loss"], ["loss", "val_loss"]])
-def test_a_scripts_own_log_runs_only_for_a_metric_that_is_needed(tmp_path, needed):
+def make_trainer_with_own_log(tmp_path, calls):
     transformers = pytest.importorskip("transformers")
-    calls = []
 
     class Model(torch.nn.Linear):
         def forward(self, x, labels):
@@ -167,10 +166,30 @@ def test_a_scripts_own_log_runs_only_for_a_metric_that_is_needed(tmp_path, neede
 
     OfALibrary.log.__module__ = "trl.trainer"
     arguments = transformers.TrainingArguments(tmp_path, report_to=[], use_cpu=True)
-    trainer = Own(Model(2, 1), arguments, eval_dataset=[{"x": ROWS[0], "labels": 0}])
+    return Own(Model(2, 1), arguments, eval_dataset=[{"x": ROWS[0], "labels": 0}])
+
+
+@pytest.mark.parametrize("needed", [["loss"], ["loss", "val_loss"]])
+def test_a_scripts_own_log_runs_only_for_a_metric_that_is_needed(tmp_path, needed):
+    calls = []
+    trainer = make_trainer_with_own_log(tmp_path, calls)
+    validation._warn_of_skipped_log.cache_clear()
+    notices.forget_warnings()
     metrics, _ = validation.validate_transformers(trainer, Ranks(), runs_log=True, needed=needed)
     assert metrics == {"entropy": 3} | dict.fromkeys(needed, 2)
     assert len(calls) == len(needed) - 1
+    kinds = [finding["kind"] for finding in notices.take_findings()]
+    assert kinds == ([] if calls else ["own_log_skipped"])
+    notices.forget_warnings()
+
+
+def test_a_run_of_070_keeps_calling_the_scripts_own_log(tmp_path):
+    calls = []
+    trainer = make_trainer_with_own_log(tmp_path, calls)
+    metrics, _ = validation.validate_transformers(
+        trainer, Ranks(), runs_log=True, runs_own_log=True
+    )
+    assert (metrics, len(calls)) == ({"entropy": 3, "val_loss": 2}, 1)
 
 
 @pytest.mark.filterwarnings("ignore")

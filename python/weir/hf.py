@@ -162,7 +162,12 @@ class Callback(transformers.TrainerCallback):
         needed = [*self._run._deciding_metrics, *(options.get("metrics") or ())]
         run_validation = choose_validation(
             self._run,
-            partial(validation.validate_transformers, runs_log=runs_log, needed=needed),
+            partial(
+                validation.validate_transformers,
+                runs_log=runs_log,
+                runs_own_log=self._run._rules in semantics.OWN_LOG_OF_070,
+                needed=needed,
+            ),
             validation040.validate_transformers,
         )
         validate = partial(run_validation, trainer) if has_data or has_evaluator else None

@@ -71,6 +71,8 @@ DICT_TYPES = _since(_RELEASE_060)
 
 LOGGED_METRICS = _since(_RELEASE_070)
 """The callback records what a `transformers.Trainer` adds in `log`, or gets from an evaluator."""
+OWN_LOG_OF_070 = range(_RELEASE_070, _RELEASE_080)
+"""Every evaluation calls the script's own override of `log`."""
 SAVED_INITIAL_STATE = _since(_RELEASE_070)
 """`keep` also replaces a checkpoint that a script wrote in a first round that did not count."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import functools
 import importlib
 import re
 import sys
@@ -13,6 +14,7 @@ from typing import Any
 
 import torch
 
+from weir._protocol.notices import warn
 from weir._script.snapshot import undo_changes
 from weir._script.written_files import watch_files
 from weir._torch.ranks import Ranks
@@ -48,6 +50,7 @@ def validate_transformers(
     ranks: Ranks | None = None,
     *,
     runs_log: bool = False,
+    runs_own_log: bool = False,
     needed: Collection[str] = (),
 ) -> tuple[dict[str, Any], int]:
     """Returns the metrics of `trainer.evaluate()` without their prefix, and the number of samples.
@@ -56,6 +59,7 @@ def validate_transformers(
         trainer: The `transformers.Trainer`. It logs nothing, and calls none of its callbacks.
         ranks: The client's ranks. Without them all attributes are restored, as in 0.5.0.
         runs_log: Whether a library's method `log` runs, in which TRL adds its metrics.
+        runs_own_log: Whether the script's own `log` runs in every validation, as in 0.7.0.
         needed: The metrics that the script declares, or that the config names.
 
     """
@@ -81,11 +85,12 @@ def validate_transformers(
         return output
 
     own = [value for name, value in vars(trainer).items() if name not in _UNRESTORED]
+    log = log_copy if runs_log else _do_nothing
     with (
         undo_changes(trainer.state, trainer.control, trainer.args),
         _undo_unless_saved(ranks, *own) as undo,
         replace_attributes(trainer, evaluation_loop=run_counted_loop),
-        replace_attributes(trainer, log=log_copy if runs_log else _do_nothing),
+        replace_attributes(trainer, log=own_log if runs_own_log else log),
         replace_attributes(trainer.callback_handler, call_event=skip_callbacks),
     ):
         undo.callback(vars(trainer).update, _list_scalars(trainer))
@@ -96,12 +101,23 @@ def validate_transformers(
             for logs, args, named in calls_of_log:
                 own_log(logs, *args, **named)
                 logged.update(logs)
+        elif calls_of_log and getattr(own_log, "__func__", own_log) is not library_log:
+            _warn_of_skipped_log()
     metrics = {
         name.removeprefix("eval_"): value
         for name, value in (logged | measured).items()
         if not _COST_METRIC.search(name) and not (runs_log and name in _PROGRESS_COUNTERS)
     }
     return metrics, samples or int(bool(metrics))  # a subclass may have a loop of its own
+
+
+@functools.cache  # once is enough for the trainer's log
+def _warn_of_skipped_log() -> None:
+    warn(
+        "own_log_skipped",
+        "weir's evaluations do not call the script's own Trainer.log, so the run lacks what that "
+        "adds or saves: to have it called, name a metric that it adds in the callback's metrics",
+    )
 
 
 def _find_library_log(trainer: Any) -> Any:
