@@ -83,7 +83,7 @@ func (c finalCheck) listFindings() []finding.Finding {
 		all = append(all, c.checkLearning()...)
 	}
 	if c.problem != nil && c.problem.OpenMetrics {
-		all = append(all, diagnose.CheckNamedMetrics(c.config, s))
+		all = append(all, diagnose.CheckNamedMetrics(c.config, s), diagnose.CheckMetricDirection(c.config, s))
 	}
 	all = append(all, clients.CheckUnusedRounds(), diagnose.CheckDownloadSize(c.config, s.Bytes), diagnose.CheckDownloadLag(c.config, s))
 	return finding.Select(append(all, j.listAbsenceFindings(c.ledger, c.problem)...)...)

@@ -52,6 +52,7 @@ const (
 const (
 	NoValidationData          Kind = "no_validation_data"
 	MissingMetrics            Kind = "missing_metrics"
+	UnknownDirection          Kind = "unknown_direction"
 	UnknownMetric             Kind = "unknown_metric"
 	TooManyMetrics            Kind = "too_many_metrics"
 	UnevaluatedModel          Kind = "unevaluated_model"

@@ -173,6 +173,8 @@ var rules = joinRules(
 		NoValidationData: {text: "no metrics were computed, because no client has validation data: make validate return its " +
 			"metrics and its sample count"},
 		MissingMetrics: {text: "no evaluation reported these declared metrics: {metrics}"},
+		UnknownDirection: {text: "the run took the largest {name} for the best, although its direction is unknown: if smaller is " +
+			"better, declare that in the script's metrics, or give it a name with loss or error in it"},
 		UnknownMetric:  {text: "the config names the metric {name}, which no evaluation reported: the run has {metrics}"},
 		TooManyMetrics: {text: "rounds report metrics of more than {limit} names: updates.csv has the first ones"},
 		UnevaluatedModel: {text: "no worker has evaluated the final model, version {version}: the reported metrics are from an " +
