@@ -44,6 +44,8 @@ func parseAllowed(text, newest string) (allowList, error) {
 			return nil, fail("only a message that a testscript compares may list further values")
 		case category != "corrected" && category != "extended" && !slices.Contains(lenientReleases, strings.Split(words[0], "/")[0]):
 			return nil, fail("from release 0.4.0 on, only a corrected wrong result may differ")
+		case strings.Contains(words[0], "/new/") && !strings.HasPrefix(words[0], newest+"/") && words[1] != "refused":
+			return nil, fail("new runs are compared only with " + newest + ": remove the entry")
 		default:
 			allowed[words[0]] = append(allowed[words[0]], words[1:]...)
 		}

@@ -93,6 +93,7 @@ func TestAllowedDifferences(t *testing.T) {
 		"wording: a\n  0.4.0/script/run 7":              "only a corrected wrong result",
 		"extended: a\n  0.4.0/new/table result":         "only a message",
 		"superseded: a\n  0.4.0/new/table result":       "only a corrected wrong result",
+		"corrected: a\n  0.1.0/new/table result":        "compared only with 0.2.0",
 		"corrected: a\n  0.2.0/api/go config.Something": "must stay",
 	} {
 		if _, err := parseAllowed(text, "0.2.0"); !strings.Contains(fmt.Sprint(err), want) {
