@@ -55,12 +55,14 @@ def fedavg_by_hand(root, standardise):
 
 def write_config(folder, kind, more=FEDAVG):
     problem = "{dataset: 'own:train.csv', label: outcome, model: {kind: logistic}}"
+    batch = ", batch: full"
     if kind != "table":
+        batch = ""  # hospital.py always takes all rows, and weir warns of a key that nothing reads
         shutil.copy(Path(__file__).parent / "trainers" / "hospital.py", folder)
         isolate = str(kind in ("join", "hf")).lower()
         command = f"[{sys.executable}, hospital.py, {kind}]"
         problem = f"{{kind: program, command: {command}, isolate: {isolate}}}"
-    local = f"{{lr: {LR}, steps: {STEPS}, batch: full}}"
+    local = f"{{lr: {LR}, steps: {STEPS}{batch}}}"
     (folder / "run.yaml").write_text(f"problem: {problem}\nlocal: {local}\n{more}")
     return folder / "run.yaml"
 
