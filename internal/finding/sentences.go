@@ -53,6 +53,7 @@ var (
 
 // rules has a rule for each kind.
 var rules = joinRules(
+	scriptRules,
 	ruleGroup{rule{}, map[Kind]rule{
 		NeverImproved: {text: "{name} never improved on the initial model's {initial:%.3g}: check the data[, or {advice}]"},
 		NoGain: {text: "{name} never improved[ by more than {gain:%.2g}] on the initial model's {initial:%.3g}: check the data[, " +

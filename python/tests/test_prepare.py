@@ -15,7 +15,8 @@ from torch.utils.data import DataLoader, DistributedSampler, Subset, WeightedRan
 
 import weir
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import describe_data, open_batches
+from weir._prepared.data import open_batches
+from weir._prepared.data_description import describe_data
 from weir._prepared.kept import adapt_kept
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._protocol.notices import UnsupportedError, take_findings

@@ -13,7 +13,8 @@ from typing import Any
 
 import torch
 
-from weir._prepared.site import AloneRecord, Site
+from weir._prepared.alone import AloneRecord
+from weir._prepared.site import Site
 from weir._protocol import semantics
 from weir._protocol.launch import is_in_run
 from weir._protocol.notices import UnsupportedError, warn

@@ -8,7 +8,8 @@ from collections.abc import Iterator, Sequence
 from types import FrameType
 from typing import TYPE_CHECKING, Any
 
-from weir._prepared.site import AloneRecord, Site
+from weir._prepared.alone import AloneRecord
+from weir._prepared.site import Site
 from weir._protocol.launch import is_in_run
 
 if TYPE_CHECKING:  # it imports torch

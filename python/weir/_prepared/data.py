@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import contextlib
 import pickle
-import zlib
 from typing import Any
 
 import torch
 
+from weir._prepared.data_description import describe_data as describe_data  # tests of 0.8.0
 from weir._protocol.notices import UnsupportedError
 from weir.cycle import Cycle, _get_global_state, _with_samplers
 
@@ -37,29 +36,6 @@ def open_batches(loader: Any, client: int, source: Any = None) -> Cycle:
     for generator in batches._generators():
         generator.manual_seed((generator.initial_seed() + client) % 2**63)
     return batches
-
-
-def describe_data(loader: Any) -> dict[str, Any]:
-    """Returns the fields of `timeline` with which weir compares the sites' data.
-
-    Args:
-        loader: The DataLoader.
-
-    """
-    dataset = getattr(loader, "dataset", None)
-    if isinstance(dataset, torch.utils.data.IterableDataset) or not hasattr(dataset, "__len__"):
-        raise UnsupportedError(
-            "weir.prepare needs a DataLoader whose data set has a length and indices: "
-            "for a stream, or for batches of your own, use weir.join"
-        )
-    owners: list[Any] = [*_with_samplers(loader), dataset]
-    while (inner := getattr(owners[-1], "dataset", None)) is not None:  # a subset of a subset
-        owners.append(inner)
-    checksum = 0
-    for owner in owners:
-        with contextlib.suppress(AttributeError, TypeError, ValueError):
-            checksum = zlib.crc32(str(sorted(map(int, owner.indices))).encode(), checksum)
-    return {"samples": len(dataset), "split": f"{checksum:x}"}  # type: ignore[arg-type]
 
 
 def _shuffles(loader: Any) -> bool:

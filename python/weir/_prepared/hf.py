@@ -12,11 +12,13 @@ from typing import Any
 
 import transformers
 
+from weir._prepared.alone import AloneRecord
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import describe_data, open_batches
+from weir._prepared.data import open_batches
+from weir._prepared.data_description import describe_data
 from weir._prepared.kept import adapt_kept
 from weir._prepared.schedulers import TimelineSchedulers
-from weir._prepared.site import AloneRecord, Site
+from weir._prepared.site import Site
 from weir._prepared.timeline import Timeline
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script.optimizers import unwrap_optimizer

@@ -8,7 +8,8 @@ from types import FrameType
 from typing import Any
 
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import describe_data, open_batches
+from weir._prepared.data import open_batches
+from weir._prepared.data_description import describe_data
 from weir._prepared.kept import adapt_kept
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site

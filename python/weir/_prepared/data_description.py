@@ -1,0 +1,35 @@
+"""What identifies a site's data, so that weir can compare the sites."""
+
+from __future__ import annotations
+
+import contextlib
+import zlib
+from typing import Any
+
+import torch
+
+from weir._protocol.notices import UnsupportedError
+from weir.cycle import _with_samplers
+
+
+def describe_data(loader: Any) -> dict[str, Any]:
+    """Returns the fields of `timeline` with which weir compares the sites' data.
+
+    Args:
+        loader: The DataLoader.
+
+    """
+    dataset = getattr(loader, "dataset", None)
+    if isinstance(dataset, torch.utils.data.IterableDataset) or not hasattr(dataset, "__len__"):
+        raise UnsupportedError(
+            "weir.prepare needs a DataLoader whose data set has a length and indices: "
+            "for a stream, or for batches of your own, use weir.join"
+        )
+    owners: list[Any] = [*_with_samplers(loader), dataset]
+    while (inner := getattr(owners[-1], "dataset", None)) is not None:  # a subset of a subset
+        owners.append(inner)
+    checksum = 0
+    for owner in owners:
+        with contextlib.suppress(AttributeError, TypeError, ValueError):
+            checksum = zlib.crc32(str(sorted(map(int, owner.indices))).encode(), checksum)
+    return {"samples": len(dataset), "split": f"{checksum:x}"}  # type: ignore[arg-type]
