@@ -15,9 +15,10 @@ const (
 	Release060 = 7
 	Release070 = 8
 	Release080 = 9
+	Release090 = 10
 
 	// Newest is the semantics version of new runs.
-	Newest = Release080
+	Newest = Release090
 )
 
 // Behaviour is something that runs do from a semantics version on. Its value is that version.

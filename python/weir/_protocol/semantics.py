@@ -11,8 +11,8 @@ from collections.abc import Mapping
 from typing import Any
 
 _RELEASE_020, _RELEASE_030, _RELEASE_040, _RELEASE_050, _RELEASE_060 = 3, 4, 5, 6, 7
-_RELEASE_070, _RELEASE_080 = 8, 9
-NEWEST = _RELEASE_080
+_RELEASE_070, _RELEASE_080, _RELEASE_090 = 8, 9, 10
+NEWEST = _RELEASE_090
 
 
 def _since(first: int) -> range:
