@@ -34,6 +34,8 @@ const (
 	RulesV7 Rules = semantics.Release060
 	// RulesV8 is the semantics version of release 0.7.0.
 	RulesV8 Rules = semantics.Release070
+	// RulesV9 is the semantics version of release 0.8.0.
+	RulesV9 Rules = semantics.Release080
 	// NewestRules is the semantics version of new runs.
 	NewestRules Rules = semantics.Newest
 )

@@ -20,7 +20,8 @@ func TestFormatNumbersOfRules(t *testing.T) {
 		{ledger.RulesV6, 6, 12, 10},
 		{ledger.RulesV7, 7, 13, 11},
 		{ledger.RulesV8, 8, 14, 12},
-		{ledger.NewestRules, 9, 15, 13},
+		{ledger.RulesV9, 9, 15, 13},
+		{ledger.NewestRules, 10, 16, 14},
 	} {
 		if n := int(c.rules); n != c.number || LogFormat+n != c.log || baseSnapshotFormat+n != c.snapshot {
 			t.Errorf("rules %d have log format %d and snapshot format %d, want %+v", n, LogFormat+n, baseSnapshotFormat+n, c)
