@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import contextlib
-import functools
+import copy
 import itertools
 import random
 import zlib
-from collections import deque
+from collections import UserDict, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
 
+from weir._protocol import checks
 from weir._protocol.notices import warn
 
 _FINGERPRINT_VALUES = 256
@@ -111,12 +112,14 @@ class Cycle:
 
     def _start_loader(self) -> Iterator[Any]:
         """Returns the epoch's batches from the position on, and checks their order."""
-        watch = functools.partial(self._details.watch_first_batch, epoch=self.epoch)
+        watch = _watch_first(lambda batch: self._details.check_first_batch(batch, self.epoch))
         if (loader := _find_indexed_loader(self._parts)) is None:
-            return _advance(watch(_iterate(self._loader)), self.position)
+            return _advance(map(watch, _iterate(self._loader)), self.position)
         # One batch is read in any case, because a sampler shuffles at its first use.
         skipped = max(0, self.position - 1)
-        with _replacing_sampler(loader, _LaterBatches(loader.batch_sampler, skipped, watch)):
+        if not skipped and not checks.are_enabled:
+            return _advance(_iterate(self._loader), self.position)
+        with _iterating_copy(loader, _LaterBatches(loader.batch_sampler, skipped, watch)):
             return _advance(_iterate(self._loader), self.position - skipped)
 
     def _set_epoch(self) -> None:
@@ -150,42 +153,69 @@ class _EpochDetails:
             elif (is_recorded or epoch > 0) and not _has_workers(loader):
                 iter(loader)
 
-    def watch_first_batch(self, batches: Iterator[Any], epoch: int) -> Iterator[Any]:
-        """Yields an epoch's batches, and warns if the first is another one than last time."""
-        for batch in itertools.islice(batches, 1):
-            before, self.first_batch = self.first_batch, fingerprint_batch(batch)
-            if before not in (None, self.first_batch):
-                warn(
-                    "data_order_not_restored",
-                    f"keep: after a restart, epoch {epoch} begins with another batch than before, "
-                    "so it may repeat and skip samples. Shuffle with torch's generators, or by the "
-                    "epoch in set_epoch. Random changes of samples in persistent workers have this "
-                    "effect too, and are harmless",
-                )
-            yield batch
-        yield from batches
+    @checks.check
+    def check_first_batch(self, batch: Any, epoch: int) -> None:
+        """Warns if an epoch begins with another batch, or other indices, than last time."""
+        before, self.first_batch = self.first_batch, fingerprint_batch(batch)
+        if before and self.first_batch and before != self.first_batch:
+            warn(
+                "data_order_not_restored",
+                f"keep: after a restart, epoch {epoch} begins with another batch than before, "
+                "so it may repeat and skip samples. Shuffle with torch's generators, or by the "
+                "epoch in set_epoch. Random changes of samples in persistent workers have this "
+                "effect too, and are harmless",
+            )
+
+
+def _watch_first(observe: Callable[[Any], None]) -> Callable[[Any], Any]:
+    """Returns an identity function that shows its first argument to `observe`."""
+    is_first = True
+
+    def watch(batch: Any) -> Any:
+        nonlocal is_first
+        if is_first:
+            is_first = False
+            observe(batch)
+        return batch
+
+    return watch
 
 
 def fingerprint_batch(batch: Any, checksum: int = 0) -> int:
-    """Returns a checksum of the first numbers and texts in a batch, or in any nested containers.
+    """Returns a checksum of the first numbers and texts in a batch, or 0 if it finds none.
+
+    It reads only the types of Python, numpy and torch, and so runs none of the script's methods.
 
     Args:
         batch: The batch.
         checksum: That of the parts before it.
 
     """
-    if isinstance(batch, Mapping | list | tuple):
-        parts = batch.values() if isinstance(batch, Mapping) else batch
-        for part in itertools.islice(parts, _FINGERPRINT_VALUES):
-            checksum = fingerprint_batch(part, checksum)
-        return checksum
-    if hasattr(batch, "reshape") and hasattr(batch, "tolist"):
-        with contextlib.suppress(Exception):  # a sparse or nested tensor has no flat form
+    import torch
+
+    kind = type(batch)
+    for part in itertools.islice(_iterate_parts(batch), _FINGERPRINT_VALUES):
+        checksum = fingerprint_batch(part, checksum)
+    is_array = kind is np.ndarray or issubclass(kind, np.generic)
+    if kind is torch.Tensor or (is_array and not batch.dtype.hasobject):
+        with contextlib.suppress(RuntimeError):  # a sparse or nested tensor has no flat form
             flat = batch.reshape(-1)
             batch = str(flat[:: len(flat) // _FINGERPRINT_VALUES | 1].tolist())
-    if isinstance(batch, str | int | float):
+    if type(batch) in (str, int, float, bool):
         return zlib.crc32(ascii(batch).encode(), checksum)
     return checksum
+
+
+def _iterate_parts(batch: Any) -> Iterator[Any]:
+    """Returns what a built-in container holds, whatever methods a subclass has overridden."""
+    kind = type(batch)
+    if UserDict in kind.__mro__:  # such as a tokenizer's BatchEncoding
+        return _iterate_parts(object.__getattribute__(batch, "__dict__").get("data"))
+    if issubclass(kind, dict):
+        return iter(dict.values(batch))
+    if issubclass(kind, list):
+        return list.__iter__(batch)
+    return tuple.__iter__(batch) if issubclass(kind, tuple) else iter(())
 
 
 def _unwrap(loader: Any) -> Any:
@@ -240,6 +270,7 @@ def _find_indexed_loader(loaders: list[Any]) -> Any:
     is_indexed = (
         len(loaders) == 1
         and type(loader) is DataLoader
+        and hasattr(loader, "_get_iterator")
         and loader.batch_sampler is not None
         and _has_indices(loader)
         and not loader.persistent_workers  # they would keep the sampler for later epochs
@@ -248,26 +279,34 @@ def _find_indexed_loader(loaders: list[Any]) -> Any:
 
 
 @contextlib.contextmanager
-def _replacing_sampler(loader: Any, replacement: Any) -> Iterator[None]:
-    """Gives another batch sampler to the iterators that a DataLoader makes meanwhile."""
-    sampler = loader.batch_sampler
-    vars(loader)["batch_sampler"] = replacement  # DataLoader forbids assignment
+def _iterating_copy(loader: Any, batch_sampler: Any) -> Iterator[None]:
+    """Has a DataLoader's next iterator read a shallow copy of it, with another batch sampler.
+
+    The loader keeps its own sampler, which a collate function may read. A library's wrapper
+    iterates over the loader itself, so the copy cannot simply take its place.
+    """
+
+    def get_iterator() -> Any:
+        del vars(loader)["_get_iterator"]  # before any of the script's code runs
+        other = copy.copy(loader)
+        vars(other)["batch_sampler"] = batch_sampler  # DataLoader forbids assignment
+        return other._get_iterator()
+
+    vars(loader)["_get_iterator"] = get_iterator
     try:
         yield
     finally:
-        vars(loader)["batch_sampler"] = sampler
+        vars(loader).pop("_get_iterator", None)
 
 
 class _LaterBatches:
-    """A batch sampler without its first batches. `watch` sees the indices of all of them."""
+    """A batch sampler without its first batches. The indices of all pass through `watch`."""
 
-    def __init__(
-        self, sampler: Any, count: int, watch: Callable[[Iterator[Any]], Iterator[Any]]
-    ) -> None:
+    def __init__(self, sampler: Any, count: int, watch: Callable[[Any], Any]) -> None:
         self._sampler, self._count, self._watch = sampler, count, watch
 
     def __iter__(self) -> Iterator[Any]:
-        return itertools.islice(self._watch(iter(self._sampler)), self._count, None)
+        return itertools.islice(map(self._watch, self._sampler), self._count, None)
 
     def __len__(self) -> int:
         return len(self._sampler)

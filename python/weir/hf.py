@@ -15,6 +15,7 @@ from transformers.trainer_pt_utils import find_batch_size
 from weir._prepared.alone import AloneRecord
 from weir._prepared.site import Site
 from weir._protocol import semantics
+from weir._protocol.checks import check
 from weir._protocol.launch import is_in_run
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script import validation, validation040
@@ -183,6 +184,7 @@ class Callback(transformers.TrainerCallback):
             model = _add_loss_modules(model, getattr(trainer, "loss", None))
         self._run.attach(model, inner, **options)
 
+    @check
     def _warn_of_local_decisions(self, trainer: transformers.Trainer) -> None:
         warn_of_early_stopping(trainer.callback_handler.callbacks, self._run.clients)
         if (

@@ -270,8 +270,12 @@ class Joined:
         if self._follows_budget and self._budget is not None and follow_budget:
             from weir._script.local_decisions import warn_of_short_schedule
 
-            if self._is_length_from_data or _is_whole_epochs(follow_budget, keep):
-                warn_of_short_schedule(rounds.progress.schedulers, self._budget.total, self.clients)
+            warn_of_short_schedule(
+                rounds.progress.schedulers,
+                self._budget.total,
+                self.clients,
+                lambda: self._is_length_from_data or _is_whole_epochs(follow_budget, keep),
+            )
         self._exit_handler.watch_rounds(rounds, self._rules, is_unlimited=self._is_unlimited)
         if not every:
             self._unread.mark_used("round.steps")
@@ -479,7 +483,7 @@ class _Standalone(Joined):
 def _is_whole_epochs(lengths: Mapping[Any, Any], keep: Sequence[Any] | None) -> bool:
     """Returns whether a schedule lasts a whole number of passes over a kept loader."""
     loaders = [item._loader for item in keep or () if isinstance(item, Cycle)]
-    epochs = [len(loader) for loader in loaders if size(loader) and hasattr(loader, "__len__")]
+    epochs = [len(loader) for loader in loaders if size(loader)]
     counts = [length for length in lengths.values() if isinstance(length, int)]
     return any(epoch and count % epoch == 0 for epoch in epochs for count in counts)
 

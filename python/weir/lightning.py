@@ -16,6 +16,7 @@ import torch
 from weir._prepared.alone import AloneRecord
 from weir._prepared.site import Site
 from weir._protocol import semantics
+from weir._protocol.checks import check
 from weir._protocol.launch import is_in_run
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script import validation, validation040
@@ -232,11 +233,13 @@ class Callback(_LightningCallback):
     def _should_finish(self, trainer: Any) -> bool:
         return should_finish(self._run, trainer, self._finishes)
 
+    @check
     def _has_own_checkpoint(self, saver: Any) -> bool:
         has_saved = bool(getattr(saver, "best_model_path", ""))
         return has_saved and (_selects_best(saver) or self._is_last_checkpoint_own)
 
 
+@check
 def _selects_best(saver: Any) -> bool:
     return getattr(saver, "monitor", None) is not None
 

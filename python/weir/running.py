@@ -14,6 +14,7 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
+from weir._protocol.checks import check, run_in_child
 from weir._protocol.discounts import TABLE_LENGTH, Discount, tabulate_discount
 from weir._protocol.fingerprint import hash_roles
 from weir._protocol.launch import COMBINER, SELECTOR, TRAINER, open_channels, refuse, start_process
@@ -188,8 +189,11 @@ def _name_method(function: Any) -> str:
     return "custom" if name == "<lambda>" else str(name)
 
 
+@check
 def _warn_of_short_table(staleness: Discount, oldest: int) -> None:
-    if oldest >= TABLE_LENGTH and staleness(oldest) != staleness(TABLE_LENGTH - 1):
+    if oldest < TABLE_LENGTH:
+        return
+    if run_in_child(lambda: bool(staleness(oldest) != staleness(TABLE_LENGTH - 1))):
         print(
             f"weir: warning: updates were up to {oldest} versions old, and had the factor of "
             f"{TABLE_LENGTH - 1}: set a longer list as staleness.factors",

@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from weir._protocol import semantics
+from weir._protocol.checks import check
 from weir._protocol.layout import Layout
 from weir._protocol.notices import warn
 from weir.trainer import Client, Round, Trainer
@@ -129,6 +130,7 @@ class ArrayModel:
         """
         return self._trainer.validate(client, self._copy_model(slot), **more)
 
+    @check
     def _check_rounding(
         self, old: dict[str, NDArray[Any]], new: dict[str, NDArray[Any]], version: int
     ) -> None:

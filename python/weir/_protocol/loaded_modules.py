@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
+from collections.abc import Iterator
 
 _LIBRARY_FOLDER = os.path.dirname(os.__file__) + os.sep
 _FOREIGN = ("weir", "sitecustomize", "usercustomize")  # no project's own, wherever they lie
@@ -22,7 +23,18 @@ def _count_child_page_faults() -> int:
 
 
 # A shell that has become this process, such as pyenv's, has had children that ran none of its code.
-_child_page_faults_at_start = _count_child_page_faults()
+_ignored_page_faults = _count_child_page_faults()
+
+
+@contextlib.contextmanager
+def ignore_children() -> Iterator[None]:
+    """Encloses the life of a child of weir's own, which runs nothing that the result depends on."""
+    global _ignored_page_faults
+    before = _count_child_page_faults()
+    try:
+        yield
+    finally:
+        _ignored_page_faults += _count_child_page_faults() - before
 
 
 class ModuleList:
@@ -56,7 +68,7 @@ class ModuleList:
 
 def _has_other_processes() -> bool:
     """Returns whether the program has, or has had, a process whose modules this one cannot see."""
-    if _count_child_page_faults() > _child_page_faults_at_start or _HAS_SEVERAL_RANKS:
+    if _count_child_page_faults() > _ignored_page_faults or _HAS_SEVERAL_RANKS:
         return True
     if not hasattr(os, "waitid"):  # macOS has it only from Python 3.13 on
         processes = sys.modules.get("multiprocessing")

@@ -9,6 +9,7 @@ from itertools import islice
 from types import FrameType
 from typing import Any, TypeVar
 
+from weir._protocol.checks import check
 from weir._protocol.notices import warn
 
 T = TypeVar("T")
@@ -121,6 +122,7 @@ def _is_cached_property(frame: FrameType) -> bool:
     return frame.f_globals.get("__name__") == "functools"
 
 
+@check
 def _find_subscript(frame: FrameType) -> list[str]:
     """Returns the key in `.local["key"]` or `.local.get("key")` that a frame is evaluating."""
     rest = (i for i in dis.get_instructions(frame.f_code) if i.offset > frame.f_lasti)

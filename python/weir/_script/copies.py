@@ -5,13 +5,14 @@ from __future__ import annotations
 import gc
 import weakref
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
 import torch
 from torch.nn.modules.module import register_module_forward_pre_hook
 from torch.overrides import TorchFunctionMode
 
+from weir._protocol.checks import check
 from weir._protocol.notices import warn
 from weir._torch.binding import Module
 from weir._torch.parallel import to_local
@@ -37,12 +38,16 @@ class EvaluationWatch:
     @contextmanager
     def observe(self) -> Iterator[None]:
         """Encloses one call of `evaluate`, after the version has been loaded."""
-        if not self._remaining:
+        with ExitStack() as stack:
+            if self._remaining:
+                self._remaining -= 1
+                self._begin_observation(stack)
             yield
-            return
-        self._remaining -= 1
-        with self._observe_reads() if self._has_skipped_model else self._observe_calls():
-            yield
+
+    @check
+    def _begin_observation(self, stack: ExitStack) -> None:
+        observe = self._observe_reads if self._has_skipped_model else self._observe_calls
+        stack.enter_context(observe())
 
     def stop(self) -> None:
         """Observes no further evaluation."""
@@ -60,9 +65,12 @@ class EvaluationWatch:
         loaded = _take_sample(probe)
         matches: set[bool] = set()
 
-        def check_call(module: torch.nn.Module, _: Any) -> None:
-            if is_compiling() or id(module) not in owners:
-                return
+        def observe_call(module: torch.nn.Module, _: Any) -> None:
+            if not is_compiling() and id(module) in owners:
+                check_weights()
+
+        @check
+        def check_weights() -> None:
             if is_tracing():  # a sample would enter the trace, whose calls run no hook
                 self.stop()
                 matches.add(True)
@@ -71,7 +79,7 @@ class EvaluationWatch:
             if True in matches:
                 hook.remove()
 
-        with (hook := register_module_forward_pre_hook(check_call)):
+        with (hook := register_module_forward_pre_hook(observe_call)):
             yield
         self._has_skipped_model = not matches
         if matches == {False}:
@@ -106,8 +114,12 @@ class _ReadWatch(TorchFunctionMode):
         if is_compiling() or is_tracing():  # such code cannot be observed
             self.has_read = True
         elif not self.has_read and getattr(func, "__name__", "") not in _METADATA_READS:
-            self.has_read = self._holds([*args, *(kwargs or {}).values()])
+            self.has_read = self._has_watched_argument(args, kwargs or {}) is not False
         return func(*args, **(kwargs or {}))
+
+    @check
+    def _has_watched_argument(self, args: Any, kwargs: Any) -> bool:
+        return self._holds([*args, *kwargs.values()])
 
     def _holds(self, value: Any) -> bool:
         if isinstance(value, list | tuple):
@@ -124,6 +136,11 @@ class EarlyCopies:
     """The copies that a script has made of its model before `attach` loads `problem.start`."""
 
     def __init__(self, module: Module) -> None:
+        self._copies: list[weakref.ref[torch.Tensor]] = []
+        self._find_copies(module)
+
+    @check
+    def _find_copies(self, module: Module) -> None:
         self._probe = probe = _find_probe(module)
         self._initial = _take_sample(probe)
         # The types are compared first, since some objects answer isinstance with an import.
@@ -134,8 +151,11 @@ class EarlyCopies:
             if id(p) not in module.index.paths and self._has_initial_values(p)
         ]
 
+    @check
     def check(self) -> None:
         """Warns of copies that the script has not refreshed before its first step."""
+        if not self._copies:
+            return
         copies = (copy for reference in self._copies if (copy := reference()) is not None)
         if not self._has_initial_values(self._probe) and any(map(self._has_initial_values, copies)):
             warn(

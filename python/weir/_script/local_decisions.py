@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 import torch
 
+from weir._protocol.checks import check, run_in_child
 from weir._protocol.notices import warn
 from weir._script.schedulers import FollowingScheduler
 
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
 _SAMPLE_SIZE = 256
 
 
+@check
 def warn_of_early_stopping(callbacks: Iterable[Any], clients: int) -> None:
     """Warns of a library's early stopping, which takes the clients out of the run one by one.
 
@@ -35,21 +37,31 @@ def warn_of_early_stopping(callbacks: Iterable[Any], clients: int) -> None:
         )
 
 
-def warn_of_short_schedule(schedulers: list[FollowingScheduler], budget: int, clients: int) -> None:
+@check
+def warn_of_short_schedule(
+    schedulers: list[FollowingScheduler],
+    budget: int,
+    clients: int,
+    is_from_data: Callable[[], bool] = lambda: True,
+) -> None:
     """Warns of a warm-up in a schedule whose length probably comes from a shard of the data.
 
     A budget for data that all clients share is less than the schedule's length for each of them.
 
     Args:
-        schedulers: Those that follow the budget. The client's epochs give their length.
+        schedulers: Those that follow the budget.
         budget: `stop.steps`.
         clients: The number of clients in the run.
+        is_from_data: Returns whether the client's epochs give their length. It may run the
+            script's code.
 
     """
-    for scheduler in schedulers:
-        if clients < 2 or budget < clients * scheduler.length:
-            continue
-        if steps := scheduler.count_warm_up_steps():
+    short = [scheduler for scheduler in schedulers if budget >= clients * scheduler.length]
+    if clients < 2 or not short:
+        return
+    warm_ups = run_in_child(lambda: is_from_data() and [s.step_through_warm_up() for s in short])
+    for scheduler, steps in zip(short, warm_ups or (), strict=False):
+        if steps:
             warn(
                 "schedule_from_shard",
                 f"follow_budget: this client's data gives the schedule {scheduler.length} steps, "
@@ -65,6 +77,7 @@ class FinalModel:
         self._module, self._steps = module, steps
         self._sample = self._take_sample()
 
+    @check
     def warn_if_replaced(self, steps: int) -> None:
         """Runs at the script's exit. A script that has taken further steps trains on purpose."""
         now = self._take_sample()
@@ -78,11 +91,9 @@ class FinalModel:
                 "one, set checkpoint.best, and stop.patience for early stopping",
             )
 
-    def _take_sample(self) -> torch.Tensor | None:
-        try:
-            return sample_weights(self._module)
-        except (RuntimeError, NotImplementedError):  # the script may have freed its model
-            return None
+    @check
+    def _take_sample(self) -> torch.Tensor:
+        return sample_weights(self._module)  # it fails if the script has freed its model
 
 
 def sample_weights(module: Module) -> torch.Tensor:

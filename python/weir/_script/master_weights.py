@@ -8,6 +8,7 @@ from typing import Any
 
 import torch
 
+from weir._protocol.checks import check
 from weir._protocol.notices import warn
 from weir._torch.parallel import to_local
 
@@ -59,9 +60,14 @@ class HeldWeights:
             copy = to_local(copy)
             copy.sub_(copy.to(parameter.dtype)).add_(to_local(parameter).to(copy.device))
         self._copies = []
+        self._sample_version()
+
+    @check
+    def _sample_version(self) -> None:
         if self._watched is not None and len(self._recent) == 2:
             self._loaded = self._take_sample()
 
+    @check
     def record_step(self, optimizer: Any) -> None:
         """Checks that the first step of a round continues from the version.
 
@@ -93,6 +99,7 @@ class HeldWeights:
         flat = to_local(self._watched).reshape(-1)
         return flat[:: flat.numel() // _SAMPLE_SIZE | 1].to(torch.float32, copy=True)
 
+    @check
     def _warn_of_near_copies(self, optimizer: Any, parameters: list[torch.Tensor]) -> None:
         """Names state such as Lookahead's slow weights, which only its algorithm could move."""
         largest = max(parameters, key=torch.numel)

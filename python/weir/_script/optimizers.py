@@ -14,6 +14,7 @@ from torch.optim.optimizer import (
 )
 
 from weir._protocol import semantics
+from weir._protocol.checks import check
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script.master_weights import HeldWeights
 from weir._torch.binding import Module
@@ -90,6 +91,7 @@ class Optimizers:
         self._foreign_steps = 0
         self._schedule.note_rates(optimizer)
 
+    @check
     def warn_of_outside_parameters(self, optimizers: list[Any]) -> None:
         """Names the parameters that are trained, but are not in the attached model.
 

@@ -14,6 +14,7 @@ import torch
 from torch.optim.lr_scheduler import LRScheduler, OneCycleLR
 
 from weir._protocol.budget import RoundBudget
+from weir._protocol.checks import check
 from weir._protocol.notices import UnsupportedError, warn
 
 # Schedulers such as OneCycleLR store their rates in the optimiser, where `keep` would undo an edit.
@@ -74,6 +75,7 @@ class FollowingScheduler:
         self._parts = [part for s in lengths for part in list_parts(s)]
         self._keys = set(_RATE_KEYS)  # the optimiser's settings that belong to the schedulers
         self._has_warned = False
+        self._own_rates: tuple[int, list[float]] | None = None  # the script's, and their position
         if any(map(count_steps, lengths)):
             self._rewind(list(lengths))
         self._origin = self._round_start = self._latest = self._take_snapshot(0)
@@ -89,21 +91,29 @@ class FollowingScheduler:
         """Moves to a step of a round. Beyond the budget, that is the schedule's last step."""
         self._move_to(min(self.length - 1, int(budget.locate_step(step, self.length))))
 
+    @check
     def check_own_calls(self) -> None:
-        """Warns if the script has left other rates than the schedulers give. Call `place` next."""
-        latest = self._latest
+        """Warns if the script has left other rates than the schedulers give. Call `place` next.
+
+        No scheduler steps for this check. Rates that are a step ahead are compared with those that
+        a plain scheduler has noted, and again when `place` passes their position.
+        """
         if self._has_warned:
             return
-        own_rates, own_counts = self._read_rates(), list(map(count_steps, self._counters))
-        for position in range(latest.position, min(latest.position + 2, self.length)):
-            if own_counts == [count(position) for count in self._counters.values()]:
-                self._move_to(position)
-                self._latest = latest  # the next step may stand at the same position
-                self._compare_rates(own_rates, self._read_rates(), position)
-                return
+        latest, own_counts = self._latest, list(map(count_steps, self._counters))
+        if own_counts == self._count_calls(latest.position):
+            rates = [float(group["lr"]) for group in latest.groups]
+            self._compare_rates(self._read_rates(), rates, latest.position)
+        elif own_counts == self._count_calls(latest.position + 1):
+            self._own_rates = position, own = latest.position + 1, self._read_rates()
+            if [type(part).step for part in self._parts] == [LRScheduler.step]:
+                self._compare_rates(own, list(map(float, self._parts[0]._last_lr)), position)
 
-    def count_warm_up_steps(self) -> int:
-        """Returns the position at which the rate stops rising, unless that scales with `length`."""
+    def step_through_warm_up(self) -> int:
+        """Returns the position at which the rate stops rising, unless that scales with `length`.
+
+        The steps cannot be undone, so call this only in `run_in_child`.
+        """
         if any(isinstance(part, OneCycleLR) for part in self._parts):
             return 0
         self._restore(self._origin)
@@ -113,13 +123,21 @@ class FollowingScheduler:
             if not self._read_rates()[0] > rate:
                 break
             peak, rate = peak + 1, self._read_rates()[0]
-        self._restore(self._latest)
         return peak
+
+    def _count_calls(self, position: int) -> list[int]:
+        return [count(position) for count in self._counters.values()]
+
+    @check
+    def _check_replayed_rates(self, position: int) -> None:
+        if self._own_rates is not None and self._own_rates[0] == position:
+            own, self._own_rates = self._own_rates[1], None
+            self._compare_rates(own, self._read_rates(), position)
 
     def _compare_rates(self, own: list[float], replayed: list[float], position: int) -> None:
         for own_rate, rate in zip(own, replayed, strict=True):
             if not math.isclose(own_rate, rate, rel_tol=_RATE_TOLERANCE, abs_tol=1e-15):
-                self._has_warned = True
+                self._has_warned, self._own_rates = True, None
                 warn(
                     "rate_overridden",
                     f"follow_budget: something else changes the learning rate, and weir undoes "
@@ -148,6 +166,7 @@ class FollowingScheduler:
                 for scheduler, count in self._counters.items():
                     for _ in range(count(position + 1) - count(position)):
                         scheduler.step()
+                self._check_replayed_rates(position + 1)
 
     def _rewind(self, schedulers: list[Any]) -> None:
         """Returns schedulers that have loaded the script's own checkpoint to their beginning."""

@@ -9,14 +9,17 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
+from weir._protocol import checks
 from weir._protocol.notices import warn
 
 _MAX_WATCHED_FILES = 64
+_FILE_EVENTS = ("open", "os.rename", "os.remove", "os.utime", "os.link", "os.symlink")
 _CONSEQUENCE = "so a client may resume from another's checkpoint, or delete it"
 
 _claimed_folders: set[str] = set()
 
 
+@checks.check
 def claim_folder(folder: str | os.PathLike[str], option: str) -> None:
     """Warns if another process on this machine has claimed a folder for its checkpoints.
 
@@ -51,10 +54,14 @@ class SavedFiles:
     """Remembers what `torch.save` has written, to see whether another machine or process does."""
 
     def __init__(self) -> None:
-        import torch.serialization
-
         self._stamps: dict[str, tuple[int, int]] = {}
         self._has_warned = False
+        self._watch_writes()
+
+    @checks.check
+    def _watch_writes(self) -> None:
+        import torch.serialization
+
         # torch opens its files outside Python, where no audit event is raised.
         open_writer = torch.serialization._open_zipfile_writer
 
@@ -71,7 +78,7 @@ class SavedFiles:
                 self._stamps.pop(next(iter(self._stamps)), None)
 
         vars(torch.serialization)["_open_zipfile_writer"] = open_watched_writer
-        sys.addaudithook(self._follow_own_change)
+        sys.addaudithook(self._audit)
 
     def check(self) -> None:
         """Warns, once, if one of the files has been overwritten."""
@@ -82,6 +89,7 @@ class SavedFiles:
         """Ends the warnings: after the run, all clients save the same model."""
         self._has_warned = True
 
+    @checks.check
     def _check_file(self, path: str) -> None:
         if self._has_warned or not (own := self._stamps.get(path)):
             return
@@ -93,15 +101,17 @@ class SavedFiles:
                 f"{_CONSEQUENCE}: save into run.folder, in place of {path}",
             )
 
+    def _audit(self, event: str, args: tuple[Any, ...]) -> None:
+        if self._stamps and event in _FILE_EVENTS:
+            self._follow_own_change(event, args)
+
+    @checks.check
     def _follow_own_change(self, event: str, args: tuple[Any, ...]) -> None:
         if event == "os.rename":
             self._stamps.pop(_to_path(args[1]), None)
             if stamp := self._stamps.pop(_to_path(args[0]), None):
                 self._stamps[_to_path(args[1])] = stamp
-        elif self._stamps and (
-            event in ("os.remove", "os.utime", "os.link", "os.symlink")
-            or (event == "open" and args[2] & (os.O_WRONLY | os.O_RDWR))
-        ):
+        elif event != "open" or args[2] & (os.O_WRONLY | os.O_RDWR):
             self._stamps.pop(_to_path(args[event.endswith("link")]), None)
 
 
@@ -113,7 +123,7 @@ def _to_path(target: Any) -> str:
 
 
 def _read_stamp(path: str) -> tuple[int, int] | None:
-    with contextlib.suppress(OSError):
+    with contextlib.suppress(OSError, ValueError):
         status = os.stat(path)
         if os.path.isfile(path):
             return status.st_mtime_ns, status.st_size
