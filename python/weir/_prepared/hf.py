@@ -6,7 +6,6 @@ It replaces four methods of the trainer, which python/tests/test_prepare_librari
 from __future__ import annotations
 
 import inspect
-import os
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -17,6 +16,7 @@ from weir._prepared.boundaries import Boundaries
 from weir._prepared.data import open_batches
 from weir._prepared.data_description import describe_data
 from weir._prepared.kept import adapt_kept
+from weir._prepared.output_folders import TransformersOutput
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
 from weir._prepared.timeline import Timeline
@@ -66,7 +66,6 @@ class TimelineCallback(transformers.TrainerCallback):
         self._site, self._trainer, self._metrics = site, trainer, metrics
         self._keep = adapt_kept(keep, None)
         self._timeline: Timeline | None = None
-        self._own_folder = trainer.args.output_dir
         self._is_first_step = True
         for name in PRIVATE_METHODS:
             setattr(trainer, name, getattr(self, "_" + name.lstrip("_")))
@@ -102,10 +101,7 @@ class TimelineCallback(transformers.TrainerCallback):
         keep = [_TrainerState(trainer), *([scaler] if scaler else []), *self._keep]
         exchange = self.timeline.start(boundaries, data, keep, metrics=self._metrics)
         exchange.requests.tokenizer = getattr(trainer, "processing_class", None)
-        # Sites that share a file system would delete each other's checkpoints.
-        args.output_dir = str(
-            self._site.folder / os.path.basename(os.path.abspath(args.output_dir))
-        )
+        self._output = TransformersOutput(self._site, trainer)
 
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         """Runs before the trainer's own callback, which decides by the step."""
@@ -130,8 +126,15 @@ class TimelineCallback(transformers.TrainerCallback):
 
     def on_evaluate(self, args: Any, state: Any, control: Any, **named: Any) -> None:
         """Gives the run the metrics of a version."""
+        metrics = convert_metrics(named.get("metrics") or {})
         if self._timeline is not None and self._timeline.is_at_boundary:
-            self._timeline.report(convert_metrics(named.get("metrics") or {}))
+            self._timeline.report(metrics)
+        else:
+            self._site.record_final(metrics)
+
+    def on_log(self, args: Any, state: Any, control: Any, **named: Any) -> None:
+        """Notes the mean training loss, for a script that never evaluates."""
+        self._site.record_final(_select_train_loss(named.get("logs") or {}))
 
     def _set_step(self, step: int) -> None:
         state = self._trainer.state
@@ -173,7 +176,7 @@ class TimelineCallback(transformers.TrainerCallback):
         try:
             return type(self._trainer)._finalize_training(self._trainer, *args, **named)
         finally:
-            self._trainer.args.output_dir = self._own_folder
+            self._output.restore()
 
 
 class _TrainerState:
@@ -201,22 +204,32 @@ class AloneCallback(transformers.TrainerCallback):
     """Feeds an `AloneRecord`."""
 
     def __init__(self, record: AloneRecord) -> None:
-        self._record, self._is_training = record, False
+        self._record, self._has_begun = record, False
+        self._train_loss: dict[str, float] = {}
 
     def on_train_begin(self, *_: Any, **__: Any) -> None:
         """Starts the clock."""
-        self._is_training = True
+        self._has_begun = True
         self._record.begin()
 
-    def on_evaluate(self, *_: Any, **named: Any) -> None:
-        """Records a validation, and not the script's test after training."""
-        if self._is_training:
+    def on_evaluate(self, args: Any, state: Any, control: Any, **named: Any) -> None:
+        """Records an evaluation of a trained model."""
+        if self._has_begun and state.global_step:
             self._record.report(convert_metrics(named.get("metrics") or {}))
 
-    def on_train_end(self, *_: Any, **__: Any) -> None:
+    def on_log(self, *_: Any, **named: Any) -> None:
+        """Notes the mean training loss, which the trainer logs just before its end."""
+        self._train_loss |= _select_train_loss(named.get("logs") or {})
+
+    def on_train_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         """Stops the clock."""
-        self._is_training = False
+        self._record.end_stretch(state.global_step)
         self._record.end()
+        self._record.report(self._train_loss)
+
+
+def _select_train_loss(logs: Mapping[str, Any]) -> dict[str, float]:
+    return {"train_loss": float(logs["train_loss"])} if "train_loss" in logs else {}
 
 
 def convert_metrics(measured: Mapping[str, Any]) -> dict[str, float]:

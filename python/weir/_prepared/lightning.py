@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import math
 import operator
-import os
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -17,9 +16,11 @@ from weir._prepared.boundaries import Boundaries
 from weir._prepared.data import open_batches
 from weir._prepared.data_description import describe_data
 from weir._prepared.kept import adapt_kept
+from weir._prepared.output_folders import LightningOutput
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
 from weir._prepared.timeline import Timeline
+from weir._protocol.checks import check
 from weir._protocol.notices import UnsupportedError
 from weir._script.validation import name_columns, name_metric
 
@@ -56,7 +57,7 @@ class TimelineHooks:
             )
         self._site, self._keep = site, adapt_kept(keep, None)
         self._fetcher: _Fetcher | None = None
-        _move_output(trainer, str(site.folder))
+        self._output = LightningOutput(site, trainer)
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
         """Describes the trainer to weir."""
@@ -97,11 +98,22 @@ class TimelineHooks:
         """Gives the run the metrics of a version."""
         if self._fetcher is not None and self._fetcher.timeline.is_at_boundary:
             self._fetcher.timeline.report(_read_validation(trainer))
+        else:
+            self.on_test_end(trainer, module)
+
+    def on_test_end(self, trainer: Any, module: Any) -> None:
+        """Notes an evaluation after training."""
+        self._site.record_final(_read_final(trainer) or {})
 
     def on_train_end(self, trainer: Any, module: Any) -> None:
         """Ends the run, unless it has ended."""
         assert self._fetcher is not None
         self._fetcher.timeline.end_training()
+        self._output.publish()  # the module and the other callbacks may load a checkpoint next
+
+    def on_fit_end(self, trainer: Any, module: Any) -> None:
+        """Runs when the trainer has written its last checkpoint and its logs."""
+        self._output.restore()
 
 
 class _Fetcher:
@@ -209,21 +221,23 @@ class AloneHooks:
     """The hooks of a callback that feeds an `AloneRecord`."""
 
     def __init__(self, record: AloneRecord) -> None:
-        self._record, self._is_training = record, False
+        self._record, self._has_begun = record, False
 
     def on_train_start(self, *_: Any) -> None:
         """Starts the clock."""
-        self._is_training = True
+        self._has_begun = True
         self._record.begin()
 
     def on_validation_end(self, trainer: Any, module: Any) -> None:
-        """Records a validation, and neither the sanity check nor a later one."""
-        if self._is_training:
-            self._record.report(_read_validation(trainer))
+        """Records an evaluation of a trained model, and not the sanity check."""
+        if self._has_begun:
+            self._record.report(_read_final(trainer) or {})
 
-    def on_train_end(self, *_: Any) -> None:
+    on_test_end = on_validation_end
+
+    def on_train_end(self, trainer: Any, module: Any) -> None:
         """Stops the clock."""
-        self._is_training = False
+        self._record.end_stretch(trainer.global_step)
         self._record.end()
 
 
@@ -232,17 +246,7 @@ def _read_validation(trainer: Any) -> dict[str, float]:
     return {name_metric(name): float(value) for name, value in logged.items()}
 
 
-def _move_output(trainer: Any, folder: str) -> None:
-    """Gives each site its own checkpoints and logs. Sites would delete each other's."""
-    old_root, trainer._default_root_dir = trainer.default_root_dir, folder
-    for saver in trainer.checkpoint_callbacks:
-        if getattr(saver, "dirpath", None):
-            saver.dirpath = os.path.join(folder, os.path.basename(saver.dirpath))
-    for logger in trainer.loggers:
-        if type(logger).__name__ in ("CSVLogger", "TensorBoardLogger"):
-            is_default = os.fspath(logger.save_dir) == os.fspath(old_root)
-            name = "" if is_default else os.path.basename(os.path.abspath(logger.save_dir))
-            logger._root_dir = logger._save_dir = os.path.join(folder, name)
+_read_final = check(_read_validation)  # only --compare needs these values
 
 
 def _check_trainer(trainer: Any, module: Any) -> None:

@@ -7,9 +7,11 @@ import fcntl
 import json
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
+from typing import Any
 
+from weir._prepared.alone import select_finite
 from weir._protocol import semantics
 from weir._protocol.connection import Connection
 from weir._protocol.launch import find_process_group, open_channels, refuse, start_process
@@ -56,10 +58,24 @@ class Site:
         self.folder.mkdir(parents=True, exist_ok=True)
         (self.folder / RESULT_FILE).unlink(missing_ok=True)
         self.turn = FolderTurn()
+        self._result: dict[str, Any] = {}
 
     def record_end(self, *, is_complete: bool) -> None:
         """Tells weir whether the script has seen every validation, and so has the best files."""
-        (self.folder / RESULT_FILE).write_text(json.dumps({"complete": is_complete}))
+        self._result |= {"complete": is_complete, "validation_seconds": self.turn.held_seconds}
+        self._write_result()
+
+    def record_final(self, metrics: Mapping[str, float]) -> None:
+        """Notes what the script measures after its training, for `--compare`."""
+        if self._result and metrics:
+            self._result["final"] = self._result.get("final", {}) | select_finite(metrics)
+            with contextlib.suppress(OSError):
+                self._write_result()
+
+    def _write_result(self) -> None:
+        partial = self.folder / f".{RESULT_FILE}"
+        partial.write_text(json.dumps(self._result))
+        partial.replace(self.folder / RESULT_FILE)
 
 
 class _PreparedExit(ExitHandler):
@@ -95,6 +111,9 @@ class FolderTurn:
     """
 
     def __init__(self) -> None:
+        self.held_seconds = 0.0
+        """How long the last turn has taken."""
+        self._acquired = 0.0
         self._descriptor = os.open(".", os.O_RDONLY)
         # A loader's worker may outlive a killed script, and must not keep its turn.
         os.register_at_fork(after_in_child=self._forget)
@@ -104,10 +123,12 @@ class FolderTurn:
         began = time.monotonic()
         with contextlib.suppress(OSError, ValueError):  # some file systems have no locks
             fcntl.flock(self._descriptor, fcntl.LOCK_EX)
-        return time.monotonic() - began
+        self._acquired = time.monotonic()
+        return self._acquired - began
 
     def release(self) -> None:
         """Ends the turn, if this site has it."""
+        self.held_seconds = time.monotonic() - self._acquired
         with contextlib.suppress(OSError, ValueError):
             fcntl.flock(self._descriptor, fcntl.LOCK_UN)
 
