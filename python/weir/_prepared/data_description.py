@@ -8,6 +8,7 @@ from typing import Any
 
 import torch
 
+from weir._prepared.data_sample import sample_data
 from weir._protocol.notices import UnsupportedError
 from weir.cycle import _with_samplers
 
@@ -32,4 +33,5 @@ def describe_data(loader: Any) -> dict[str, Any]:
     for owner in owners:
         with contextlib.suppress(AttributeError, TypeError, ValueError):
             checksum = zlib.crc32(str(sorted(map(int, owner.indices))).encode(), checksum)
-    return {"samples": len(dataset), "split": f"{checksum:x}"}  # type: ignore[arg-type]
+    count = len(dataset)  # type: ignore[arg-type]
+    return {"samples": count, "split": f"{checksum:x}", "data_sample": sample_data(dataset)}

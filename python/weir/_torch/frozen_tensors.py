@@ -48,6 +48,11 @@ class FrozenTensors:
         self._warned = False
         self.changed: dict[Bound, torch.Tensor] = {}
         """The initial values of the tensors that have changed."""
+        self.change_advice = (
+            "It is neither synchronised nor saved, so evaluations and a Trainer's rounds start "
+            "from its initial values. To average it, name it in `statistics`"
+        )
+        """What the warning of a harmless change says about it."""
         self.digest = ""
         """Identifies the frozen parameters, which all clients should share; empty without any."""
         self.personal: set[str] = set()
@@ -122,9 +127,7 @@ class FrozenTensors:
         else:
             self._warn_once(
                 "frozen_tensor_changed",
-                f"{bound.name} is frozen, but has changed. It is neither synchronised nor saved, "
-                "so evaluations and a Trainer's rounds start from its initial values. To average "
-                "it, name it in `statistics`",
+                f"{bound.name} is frozen, but has changed. {self.change_advice}",
             )
         if initial is None:
             self._uncopied.append(bound)
