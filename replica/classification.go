@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"math"
 
 	"weir/internal/classify"
 	"weir/internal/diagnose"
@@ -68,15 +67,6 @@ func (j *Journal) latestClassification() *classify.Report {
 
 // summariseClassification completes a summary of a built-in classifier.
 func (r *Run[T]) summariseClassification(s *record.Summary) {
-	if r.Journal.Classification == nil {
-		return
-	}
-	for name, m := range s.Metrics {
-		if _, isDefined := r.Journal.Latest.Get(name); !isDefined && classify.IsMetric(name) {
-			m.Final = math.NaN() // and not the value of an earlier model
-			s.Metrics[name] = m
-		}
-	}
 	if c := r.Journal.latestClassification(); c != nil {
 		s.Classification = new(*c)
 		s.Classification.ByClient = nil

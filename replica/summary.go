@@ -161,7 +161,11 @@ func (r *Run[T]) Staleness() record.StalenessSummary {
 func (j *Journal) Summaries() map[string]record.Metric {
 	all := map[string]record.Metric{}
 	for name, series := range j.Metrics {
-		all[name] = series.Metric()
+		m := series.Metric()
+		if _, isDefined := j.Latest.Get(name); !isDefined {
+			m.Final = math.NaN() // and not the value of an earlier model
+		}
+		all[name] = m
 	}
 	return all
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"weir/internal/semantics"
 	"weir/problem"
 )
 
@@ -53,10 +54,40 @@ func TestOnlyModelAndLossesShowDivergence(t *testing.T) {
 		for name := range c.values {
 			p.Measures = append(p.Measures, problem.Measure{Name: name, Larger: name == "precision"})
 		}
-		metrics, err := p.orderMetrics(c.values, []float32{c.model})
+		metrics, err := p.orderMetrics(c.values, 0, []float32{c.model})
 		hasNaN := slices.ContainsFunc(metrics, func(m problem.Metric) bool { return math.IsNaN(m.Value) })
 		if err != nil || hasNaN != c.hasDiverged || (warnings == 1) == c.hasDiverged {
 			t.Errorf("%s: %v, %d warnings, %v", c.name, metrics, warnings, err)
+		}
+	}
+}
+
+func TestAnUndefinedPrimaryMetricShowsDivergence(t *testing.T) {
+	for _, c := range []struct {
+		name, metrics, undefined, deciding string
+		version                            uint64
+		rules                              uint8
+		hasDiverged                        bool
+	}{
+		{"the first", "nll error", "nll", "", 4, semantics.Newest, true},
+		{"the first of two losses", "test_loss penalty_loss", "test_loss", "", 4, semantics.Newest, true},
+		{"the only one, which should rise", "auc", "auc", "", 4, semantics.Newest, true},
+		{"a deciding one", "error auc", "auc", "auc", 4, semantics.Newest, true},
+		{"a secondary one", "error auc", "auc", "error", 4, semantics.Newest, false},
+		{"the first, beside a finite loss", "auc loss", "auc", "auc", 4, semantics.Newest, false},
+		{"the first, of the initial model", "auc error", "auc", "auc", 0, semantics.Newest, false},
+		{"the first, in a run of 0.8.0", "nll error", "nll", "", 4, semantics.Release080, false},
+		{"a secondary one, in a run of 0.7.0", "error auc", "auc", "", 4, semantics.Release070, true},
+	} {
+		run := RunInfo{Rules: problem.RulesNumbered(c.rules), DecidingMetrics: strings.Fields(c.deciding)}
+		p := Pool[float32]{&pool{run: run}, &problem.Description{}}
+		values := map[string]float64{}
+		for name := range strings.FieldsSeq(c.metrics) {
+			p.Measures, values[name] = append(p.Measures, problem.Measure{Name: name, Larger: name == "auc"}), 1
+		}
+		values[c.undefined] = math.NaN()
+		if got := p.showsDivergence(values, c.version, []float32{1}); got != c.hasDiverged {
+			t.Errorf("%s: diverged is %v", c.name, got)
 		}
 	}
 }

@@ -349,7 +349,7 @@ func (p *Pool[T]) requestMetrics(ctx context.Context, r request, state []byte, x
 		if samples < 0 {
 			return newProtocolError("reports %d evaluated samples: must not be negative", samples)
 		}
-		metrics, err = p.orderMetrics(a.Metrics, x)
+		metrics, err = p.orderMetrics(a.Metrics, r.Version, x)
 		return err
 	})
 	return metrics, samples, p.toFailure(err)
@@ -358,31 +358,9 @@ func (p *Pool[T]) requestMetrics(ctx context.Context, r request, state []byte, x
 // maxOpenMetrics limits the metrics of an evaluation that need not be declared.
 const maxOpenMetrics = 256
 
-// showsDivergence reports whether the model x is not finite, or has losses of which none is. The loss is the
-// metric of that name, or else those that have it in their names, or else those that should fall.
-func (p *Pool[T]) showsDivergence(values map[string]float64, x []T) bool {
-	isFinite := func(name string) bool { return vec.Finite([]float64{values[name]}) }
-	if _, hasLoss := values["loss"]; hasLoss {
-		return !isFinite("loss")
-	}
-	var named, falling []string
-	for name := range values {
-		if strings.Contains(strings.ToLower(name), "loss") {
-			named = append(named, name)
-		} else if !p.LargerIsBetter(name) && !p.IsNeutral(name) {
-			falling = append(falling, name)
-		}
-	}
-	losses := named
-	if losses == nil {
-		losses = falling
-	}
-	return losses != nil && !slices.ContainsFunc(losses, isFinite) || !vec.Finite(x)
-}
-
 // orderMetrics returns the metrics of the model x in the order of the description. It omits a metric that the
 // data cannot provide: one that is missing, or NaN although the model has not diverged.
-func (p *Pool[T]) orderMetrics(values map[string]float64, x []T) (problem.Metrics, error) {
+func (p *Pool[T]) orderMetrics(values map[string]float64, version uint64, x []T) (problem.Metrics, error) {
 	metrics, missing := problem.Metrics{}, []string{}
 	for _, name := range p.RankMetrics(slices.Collect(maps.Keys(values))) {
 		v, has := values[name]
@@ -392,7 +370,7 @@ func (p *Pool[T]) orderMetrics(values map[string]float64, x []T) (problem.Metric
 		case !problem.MetricName.MatchString(name) || len(metrics) == maxOpenMetrics && p.OpenMetrics:
 			f := finding.New(finding.UnrecordedMetric, finding.Evidence{"limit": maxOpenMetrics})
 			p.warnOnce(f.Quoting(strconv.Quote(problem.Brief(name))))
-		case math.IsNaN(v) && !p.showsDivergence(values, x):
+		case math.IsNaN(v) && !p.showsDivergence(values, version, x):
 			p.warnOnce(finding.New(finding.UndefinedMetric, nil).About(name))
 		default:
 			metrics = append(metrics, problem.Metric{Name: name, Value: v})

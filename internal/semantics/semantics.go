@@ -221,4 +221,12 @@ const (
 	MeasuredPhases Behaviour = Release080
 	// ScriptTimelines provides problem.prepared, whose snapshots have the position of the next version.
 	ScriptTimelines Behaviour = Release080
+	// UndefinedMetrics takes a trainer's NaN for a missing value also without a metric named loss.
+	UndefinedMetrics Behaviour = Release080
+)
+
+// The behaviours that release 0.9.0 introduces.
+const (
+	// PrimaryMetricsDiverge ends a run as diverged if its first or a deciding metric is NaN, and it has no metric named loss.
+	PrimaryMetricsDiverge Behaviour = Release090
 )
