@@ -60,10 +60,8 @@ func (l *leader[T]) followBlockages(ctx context.Context) error {
 	cause, isRunning := unblocked, false
 	l.withLockedState(func(s *replica.State[T]) {
 		isRunning = s.Ledger.Started() && s.Ledger.Stopped() == "" && !s.Waits()
-		if isRunning && !l.sessions.hasAttendingWorker() {
-			cause = blockedByAbsence
-		} else if isRunning && l.isBlockedByRetriesLocked(s.Ledger) {
-			cause = blockedByRetries
+		if isRunning {
+			cause = l.findBlockageLocked(s.Ledger)
 		}
 	})
 	l.clockPause.recordBlockage(cause, l.sessions.leaseClock.now, cfg.RestartsWorkers)
@@ -76,6 +74,28 @@ func (l *leader[T]) followBlockages(ctx context.Context) error {
 	}
 	// A further Start decides nothing. It sets the clocks of the followers, one of which may lead next.
 	return l.proposeCommand(ctx, ledger.Command{Kind: ledger.Start, Time: l.nextTimestamp()})
+}
+
+func (l *leader[T]) findBlockageLocked(run *ledger.Ledger) blockage {
+	switch {
+	case l.sessions.haveAllLeftGracefully() && !l.n.cfg.RestartsWorkers: // nobody has said that they will return
+		return unblocked
+	case !l.sessions.hasAttendingWorker():
+		return blockedByAbsence
+	case l.isBlockedByRetriesLocked(run):
+		return blockedByRetries
+	}
+	return unblocked
+}
+
+// haveAllLeftGracefully reports whether no worker remains, and the last ones have announced their exit.
+func (t *sessionTable) haveAllLeftGracefully() bool {
+	for _, w := range t.workers {
+		if !w.leftGracefully {
+			return false
+		}
+	}
+	return t.wasLastExitGraceful
 }
 
 // hasAttendingWorker reports whether any worker has joined this leader, and still sends heartbeats.

@@ -73,6 +73,39 @@ func TestRetriesSpendNoTimeLimit(t *testing.T) {
 	}
 }
 
+func TestTheClockWaitsOnlyForWorkersThatHaveCrashed(t *testing.T) {
+	cfg := loadConfig(t, "problem: {kind: wards}\nclients: {count: 2, concurrency: 2}\nevaluate: {by: node}\nstop: {time: 20s}\n")
+	for _, c := range []struct {
+		name          string
+		first, second func(*lab, string)
+		waits         bool
+	}{
+		{"both stop", (*lab).stop, (*lab).stop, false},
+		{"both crash", (*lab).kill, (*lab).kill, true},
+		{"one crashes just before the other stops", (*lab).kill, (*lab).stop, true},
+		{"one crashes after the other has stopped", (*lab).stop, (*lab).kill, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l, began := newLab(t, cfg, 1), time.Now()
+			l.serve = func(ctx context.Context, c worker.Config) error {
+				c.Emulate = false
+				return worker.Serve[float32](ctx, c, openWards{wards{Dim: 64}, 2})
+			}
+			l.link()
+			l.startNode("node-1")
+			l.startWorker("worker-1", 0)
+			l.startWorker("worker-2", 1)
+			time.Sleep(5 * time.Second)
+			c.first(l, "worker-1")
+			c.second(l, "worker-2")
+			l.all.Wait()
+			if took := time.Since(began); (took > maxClockPause) != c.waits || l.summary("node-1").StoppedBy != "time" {
+				t.Errorf("%s: the run took %v", c.name, took)
+			}
+		})
+	}
+}
+
 func TestAClockPauseIsBounded(t *testing.T) {
 	var p clockPause
 	for _, step := range []struct {

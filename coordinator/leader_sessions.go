@@ -153,6 +153,7 @@ type sessionTable struct {
 	lastDownloadRoundByClient map[uint32]uint64 // newest round whose base model each client has downloaded
 	reconnectGracePeriodOver  bool              // the first lease period, for workers to reclaim their clients, is over
 	windowCountAtTermStart    uint64            // the ledger's window count (Ledger.Mark) at the start of the term
+	wasLastExitGraceful       bool              // the newest session to end was that of a worker which announced its exit
 	schemaAgreement           schemaAgreement
 
 	// Other goroutines may read these fields.
@@ -237,6 +238,7 @@ func (t *sessionTable) findShownHost(client uint32) *workerSession {
 // endSession makes the lease of a worker that has announced its exit expire now.
 func (t *sessionTable) endSession(w *workerSession) {
 	w.lastHeartbeat, w.leftGracefully = t.leaseClock.now-t.leaseDuration(), true
+	t.wasLastExitGraceful = true
 }
 
 // scheduleDeparture makes a client leave the run at the next lease check.
@@ -354,6 +356,7 @@ func (t *sessionTable) removeExpiredSessionsLocked(run *ledger.Ledger, isFinishe
 		} else {
 			t.log.Warn("worker lost: no heartbeat for "+t.leaseDuration().String(), zap.String("worker", name),
 				zap.Int("clients", len(w.clients)))
+			t.wasLastExitGraceful = false
 		}
 		why := ""
 		delete(t.workers, name)
