@@ -37,6 +37,8 @@ type Revision struct {
 	Sources      sourcecode.Digests `json:"sources"`
 	// Unloaded has the folder's other modules, if the programs have chosen some as they ran. It is no part of Digest.
 	Unloaded sourcecode.Digests `json:"unloaded,omitempty"`
+	// Presumed names the sources that count only because a program may have loaded them unseen, as in a child process.
+	Presumed []string `json:"presumed,omitempty"`
 	// Values is a digest of the variables that the functions of weir.simulate read. One of them may be
 	// the seed, so it is no part of Digest.
 	Values string `json:"values,omitempty"`
@@ -44,16 +46,20 @@ type Revision struct {
 	Commit string `json:"git_commit,omitempty"`
 }
 
+// IsPresumed reports whether there are names, and the run may never have loaded any of those files.
+func (r Revision) IsPresumed(names []string) bool {
+	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(r.Presumed, name) })
+}
+
 // ListPrograms returns the programs that a config starts.
 func ListPrograms(c config.Config) (all sourcecode.Programs) {
+	trainer, _ := c.Problem.Config.(program.Config)
 	add := func(command []string, dir kind.Path) {
 		if len(command) > 0 {
-			all = append(all, sourcecode.Program{Command: command, Folder: string(dir)})
+			all = append(all, sourcecode.Program{Command: command, Folder: string(dir), TrustsModuleList: trainer.LoadedCodeOnly})
 		}
 	}
-	if p, is := c.Problem.Config.(program.Config); is {
-		add(p.Command, p.Folder)
-	}
+	add(trainer.Command, trainer.Folder)
 	if p, is := c.Aggregate.Combine.(aggregate.ByProgram); is {
 		add(p.Command, p.Folder)
 	}

@@ -105,8 +105,12 @@ func (c *Comparison) describeCodeDifferences(runs []loadedRun) (notes []string) 
 			notes = append(notes, "In "+p.Label+", "+change+".")
 		}
 	}
-	if len(changed) > 0 {
-		notes = append(notes, "The rows differ in the code of "+words.ShortList(slices.Sorted(maps.Keys(changed)))+".")
+	names := slices.Sorted(maps.Keys(changed))
+	if len(names) > 0 {
+		notes = append(notes, "The rows differ in the code of "+words.ShortList(names)+".")
+	}
+	if slices.ContainsFunc(runs, func(l loadedRun) bool { return l.Code.Newest().IsPresumed(names) }) {
+		notes = append(notes, "That code counts because the trainer may load it unseen: if it does not, set problem.loaded_code_only: true.")
 	}
 	if a, b := findUnequalRepetition(runs); a != "" {
 		notes = append(notes, a+" and "+b+" have the same config and seed, but different models: something that the record lacks has changed.")

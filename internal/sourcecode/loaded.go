@@ -47,6 +47,9 @@ func (s *search) addLoaded(paths []string) (isComplete bool) {
 	for _, path := range own {
 		s.addFile(path)
 	}
+	if s.trustsModuleList {
+		return true
+	}
 	// Such a file, as a script that prepares the data, may have run in a process that reports nothing.
 	hasUnreportedImporter := slices.ContainsFunc(s.importersByName, func(path string) bool { return !slices.Contains(own, path) })
 	return !hasUnreportedImporter && !s.mayHideModules && !s.findsModules && !slices.Contains(paths, incompleteListMark)

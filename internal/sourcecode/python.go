@@ -18,7 +18,10 @@ var (
 	importByNamePattern = regexp.MustCompile(`\b(import_module|__import__)\b|\binstantiate\(`)
 	runByPathPattern    = regexp.MustCompile(`\b(spec_from_file_location|run_path|run_module|exec_module|load_module)\(`)
 	// hidesModulesPattern matches what can keep a module out of the list that a program reports.
-	hidesModulesPattern = regexp.MustCompile(`\b(multiprocessing|subprocess|concurrent\.futures|joblib|sys\.modules)\b|\bexec\(`)
+	hidesModulesPattern = regexp.MustCompile(`\b(multiprocessing|subprocess|(Process|Interpreter)PoolExecutor|joblib|sys\.modules)\b|\bexec\(`)
+	// threadPoolPattern matches the parts of multiprocessing that start only threads, which share the list.
+	threadPoolPattern = regexp.MustCompile(`(?m)\bmultiprocessing(\.dummy\b|\.pool\.ThreadPool\b|` +
+		`(\.pool import ThreadPool| import dummy)( as \w+)?\s*(#.*)?$)`)
 	// The next three match a search for modules, which finds a new file too.
 	findModulesPattern   = regexp.MustCompile(`\b(iter_modules|walk_packages)\(`)
 	listFolderPattern    = regexp.MustCompile(`\b(listdir|scandir|iterdir|walk|[ir]?glob)\(`)
@@ -74,7 +77,7 @@ func (s *search) addImports(path, source string) {
 		s.importsByName, s.importersByName = true, append(s.importersByName, path)
 	}
 	s.runsByPath = s.runsByPath || runByPathPattern.MatchString(source)
-	s.mayHideModules = s.mayHideModules || hidesModulesPattern.MatchString(source)
+	s.mayHideModules = s.mayHideModules || hidesModulesPattern.MatchString(threadPoolPattern.ReplaceAllString(source, ""))
 	isAboutModules := moduleFilePattern.MatchString(source) || filepath.Base(path) == "__init__.py"
 	listsModuleFiles := isAboutModules && listFolderPattern.MatchString(source)
 	s.findsModules = s.findsModules || listsModuleFiles || findModulesPattern.MatchString(source)

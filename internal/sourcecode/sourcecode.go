@@ -66,6 +66,8 @@ func (d Digests) Includes(other Digests) bool {
 type Program struct {
 	Command []string
 	Folder  string
+	// TrustsModuleList says that the modules which the program reports are all that matter: problem.loaded_code_only.
+	TrustsModuleList bool
 }
 
 // Programs are the programs of one run.
@@ -89,6 +91,15 @@ func (ps Programs) HashLoaded(paths []string) Digests {
 			s.addAllModules()
 		}
 	})
+}
+
+// ListPresumed returns the sorted files of HashLoaded that count only because a program may have loaded them unseen.
+func (ps Programs) ListPresumed(paths []string) []string {
+	trusting := slices.Clone(ps)
+	for i := range trusting {
+		trusting[i].TrustsModuleList = true
+	}
+	return ps.HashLoaded(paths).ListChanged(trusting.HashLoaded(paths))
 }
 
 // HashUnloaded returns the other modules in the programs' folders, if the programs have chosen some of loaded as they
@@ -122,7 +133,7 @@ func (ps Programs) HashAgain(recorded Digests) Digests {
 				s.addFile(path)
 			}
 		}
-		if s.findsModules && (s.importsByName || s.runsByPath) {
+		if s.findsModules && !s.trustsModuleList && (s.importsByName || s.runsByPath) {
 			s.addAllModules()
 		}
 	})
@@ -142,7 +153,7 @@ func (ps Programs) hash(complete func(*search)) Digests {
 		if err != nil || len(p.Command) == 0 {
 			continue
 		}
-		s := &search{folder: folder, digests: Digests{}}
+		s := &search{folder: folder, digests: Digests{}, trustsModuleList: p.TrustsModuleList}
 		s.addCommand(p.Command)
 		complete(s)
 		for path, digest := range s.digests {
@@ -165,6 +176,7 @@ type search struct {
 	importsByName, runsByPath bool
 	importersByName           []string // the files that import by name
 	mayHideModules            bool     // as by loading them in another process
+	trustsModuleList          bool     // that of Program
 	findsModules              bool     // the program looks for modules in a folder
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -33,7 +34,7 @@ func TestCommandsHaveTheFilesThatTheyUse(t *testing.T) {
 		"python missing.py":                     "",
 		"python any.py":                         "a.py any.py lib/tool.py pkg/__init__.py pkg/__main__.py pkg/deep.py pkg/near.py plot.py sub/far.py train.py",
 	} {
-		d := Programs{{strings.Fields(command), dir}}.HashAll()
+		d := Programs{{Command: strings.Fields(command), Folder: dir}}.HashAll()
 		if got := strings.Join(d.ListChanged(nil), " "); got != want {
 			t.Errorf("%s: got %q, want %q", command, got, want)
 		}
@@ -68,11 +69,11 @@ func TestOnlyLoadedModulesIdentifyARun(t *testing.T) {
 		for name := range strings.FieldsSeq(c.loaded) {
 			paths = append(paths, filepath.Join(dir, name))
 		}
-		if got := strings.Join(Programs{{strings.Fields(c.command), link}}.HashLoaded(paths).ListChanged(nil), " "); got != c.want {
+		if got := strings.Join(Programs{{Command: strings.Fields(c.command), Folder: link}}.HashLoaded(paths).ListChanged(nil), " "); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.command, got, c.want)
 		}
 	}
-	p := Programs{{[]string{"python", "train.py"}, dir}}
+	p := Programs{{Command: []string{"python", "train.py"}, Folder: dir}}
 	everything, loaded := p.HashAll(), p.HashLoaded([]string{dir + "/train.py", dir + "/net.py"}) // release 0.6.0 recorded everything
 	for _, c := range []struct{ edited, wantOfLoaded, wantOfEverything string }{
 		{"new.py", "", ""},
@@ -108,6 +109,11 @@ func TestOnlyAFileThatCertainlyPlayedNoPartIsLeftOut(t *testing.T) {
 		{"one process", byName, "python train.py", "", ""},
 		{"a child process", byName, "python train.py", incompleteListMark, "parts/b.py"},
 		{"a child before the import of weir", byName + "import multiprocessing", "python train.py", "", "parts/b.py"},
+		{"a pool of processes", byName + "from concurrent.futures import ProcessPoolExecutor", "python train.py", "", "parts/b.py"},
+		{"a pool of threads", byName + "from concurrent.futures import ThreadPoolExecutor", "python train.py", "", ""},
+		{"threads of multiprocessing", byName + "from multiprocessing.pool import ThreadPool as Pool", "python train.py", "", ""},
+		{"dummy processes", byName + "from multiprocessing.dummy import Pool", "python train.py", "", ""},
+		{"both pools", byName + "from multiprocessing.pool import ThreadPool, Pool", "python train.py", "", "parts/b.py"},
 		{"a module that is forgotten", byName + "del sys.modules[name]", "python train.py", "", "parts/b.py"},
 		{"a script that runs first", "", "python prepare.py && python train.py", "", "parts/b.py"},
 		{"a child, and no import by name", "import multiprocessing", "python train.py", incompleteListMark, ""},
@@ -126,8 +132,14 @@ func TestOnlyAFileThatCertainlyPlayedNoPartIsLeftOut(t *testing.T) {
 		for name, text := range map[string]string{"train.py": c.source, "prepare.py": byName, "parts/a.py": "", "parts/b.py": ""} {
 			write(name, text)
 		}
-		p := Programs{{[]string{"sh", "-c", c.command}, dir}}
-		recorded := p.HashLoaded([]string{c.mark, filepath.Join(dir, "train.py"), filepath.Join(dir, "parts/a.py")})
+		p := Programs{{Command: []string{"sh", "-c", c.command}, Folder: dir}}
+		paths := []string{c.mark, filepath.Join(dir, "train.py"), filepath.Join(dir, "parts/a.py")}
+		recorded := p.HashLoaded(paths)
+		if presumed := p.ListPresumed(paths); slices.Contains(presumed, "parts/b.py") != strings.Contains(c.want, "parts/b.py") {
+			t.Errorf("%s: %v are presumed", c.name, presumed)
+		}
+		trusting := Programs{{Command: p[0].Command, Folder: dir, TrustsModuleList: true}}
+		trusted := trusting.HashLoaded(paths)
 		if changed := p.HashAgain(recorded).ListChanged(recorded); len(changed) > 0 {
 			t.Errorf("%s: %v have changed without an edit", c.name, changed)
 		}
@@ -135,6 +147,9 @@ func TestOnlyAFileThatCertainlyPlayedNoPartIsLeftOut(t *testing.T) {
 		write("parts/new.py", "")
 		if got := strings.Join(p.HashAgain(recorded).ListChanged(recorded), " "); got != c.want {
 			t.Errorf("%s: %q have changed, want %q", c.name, got, c.want)
+		}
+		if changed := trusting.HashAgain(trusted).ListChanged(trusted); len(changed) > 0 && c.name != "an optional module" {
+			t.Errorf("%s: %v have changed, although only loaded code counts", c.name, changed)
 		}
 	}
 }
@@ -147,7 +162,7 @@ func TestAFileOfTheSameNameInAnotherFolderIsNoChange(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	p := Programs{{[]string{"python", "rule.py"}, rule}, {[]string{"python", "train.py"}, trainer}}
+	p := Programs{{Command: []string{"python", "rule.py"}, Folder: rule}, {Command: []string{"python", "train.py"}, Folder: trainer}}
 	if recorded := p.HashAll(); len(recorded) != 2 || p.HashAgain(recorded).Sum() != recorded.Sum() {
 		t.Errorf("recorded %v, and found %v", recorded, p.HashAgain(recorded))
 	}

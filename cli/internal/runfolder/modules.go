@@ -51,11 +51,11 @@ func (m ModuleList) AmendCode(dir string, isResumed bool) error {
 			loaded[name] = digest
 		}
 	}
-	unloaded := m.programs.HashUnloaded(loaded)
-	if maps.Equal(loaded, newest.Sources) && len(unloaded) == 0 {
+	unloaded, presumed := m.programs.HashUnloaded(loaded), m.programs.ListPresumed(paths)
+	if maps.Equal(loaded, newest.Sources) && len(unloaded)+len(presumed) == 0 {
 		return nil
 	}
-	newest.Sources, newest.Unloaded, newest.Digest = loaded, unloaded, loaded.Sum()
+	newest.Sources, newest.Unloaded, newest.Presumed, newest.Digest = loaded, unloaded, presumed, loaded.Sum()
 	return code.Write(dir)
 }
 

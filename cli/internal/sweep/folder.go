@@ -91,6 +91,7 @@ func isReusable(dir string) bool {
 type foundRun struct {
 	dir         string // of a reusable run, or ""
 	changedFile string // without such a run: a file whose change has outdated an earlier one, or ""
+	isPresumed  bool   // that run may never have loaded the changed files
 	lacksCode   bool   // the run has programs, but no digests of them
 }
 
@@ -115,7 +116,8 @@ func (f *sweepFolder) findRun(cfg config.Config) (foundRun, error) {
 		case code.Identity() == "":
 			found = foundRun{dir: run, lacksCode: true}
 		default:
-			found.changedFile = cmp.Or(words.ShortList(sources.ListChanged(code.Revisions[0].Sources)), "the code")
+			changed := sources.ListChanged(code.Revisions[0].Sources)
+			found.changedFile, found.isPresumed = cmp.Or(words.ShortList(changed), "the code"), code.Revisions[0].IsPresumed(changed)
 		}
 	}
 	return found, nil

@@ -134,6 +134,9 @@ func (c *Runner) openRun(ctx context.Context, folder *sweepFolder, p *sweepProgr
 	switch {
 	case err != nil:
 		return nil, nil, release, err
+	case found.isPresumed:
+		p.printOnce("", display.ReplaceUnprintable(found.changedFile)+" has changed, and the trainer may load it unseen: "+
+			"its runs begin again; if it does not, set problem.loaded_code_only: true")
 	case found.changedFile != "":
 		p.printOnce("", display.ReplaceUnprintable(found.changedFile)+" has changed: its runs begin again")
 	case found.lacksCode:
