@@ -188,7 +188,8 @@ var rules = joinRules(
 			},
 		},
 		CountedPartialEvaluations: {text: "{count} of {evaluations} evaluations lack some clients, so the best and final metrics " +
-			"may not hold for all data; clients.csv lists the clients of each"},
+			"may not hold for all data; clients.csv lists the clients of each. If their data differs, set clients.own_data: true, " +
+			"with which only complete evaluations count"},
 		StopNeedsClient: {text: "{name} cannot end the run while evaluations lack a client with other data: if a client will not " +
 			"return, use weir nodes retire"},
 		RestartedBest: {text: "the best model started again when other clients began to evaluate; the best until then is " +
@@ -210,8 +211,7 @@ var rules = joinRules(
 			unquoted: "the trainer[ of {worker}] has given a warning[ of the kind {kind}][ about {name}]; its text is only in the " +
 				"trainer's log",
 		},
-		UndefinedMetric: {text: "{name} was not a number in an evaluation of a finite model, and counts as missing there: its " +
-			"final value may be that of an earlier version"},
+		UndefinedMetric: {text: "{name} was not a number in an evaluation of a finite model, and counts as missing there"},
 		UnrecordedMetric: {
 			text:    "the metric[ {quote}] is not recorded: a run has at most {limit}, named with letters, digits and _",
 			isPlain: true,
@@ -273,7 +273,7 @@ var rules = joinRules(
 			"keeps waiting, unless problem.timeout sets a limit"},
 		NoPrepare: {text: "[{worker}: ]the script has run for {duration} without a call of weir.prepare, and may still be loading. {advice}"},
 		AwaitedEnding: {
-			text: "the run is over; waiting at most {duration} (problem.exit_timeout) for {who}",
+			text: "the run is over; waiting[ at most {duration} (problem.exit_timeout)] for {who}",
 			phrases: map[string]string{
 				"who=trainer": "the trainer to export the model",
 				"who=script":  "the scripts of these clients to end: {scripts}",
