@@ -15,13 +15,12 @@ from typing import Any
 import torch
 
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.exchange import Exchange, Request
+from weir._prepared.requests import Request, TimelineRequests
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
 from weir._prepared.steps import StepWatch
 from weir._prepared.validations import Validations
 from weir._protocol.notices import UnsupportedError, warn
-from weir._protocol.seeds import seed_everything
 from weir._script.local_decisions import sample_weights
 from weir._script.losses import Losses
 from weir._script.skipped_steps import SkippedSteps
@@ -101,7 +100,7 @@ class Timeline:
         metrics: Mapping[str, str] | None = None,
         keeps_variables: bool = True,
         can_skip: bool = True,
-    ) -> Exchange:
+    ) -> TimelineRequests:
         """Describes the script to weir.
 
         Args:
@@ -118,11 +117,11 @@ class Timeline:
         self._is_started, self.boundaries = True, boundaries
         self._keeps_variables, self._can_skip = keeps_variables, can_skip
         own = [*self._schedulers.all, self._schedulers, self._batches, self._validations, self]
-        self._exchange = Exchange(self._site, self._model, self._optimizer, [*own, *keep])
-        self._exchange.describe({**boundaries._asdict(), **data}, metrics or {})
+        self._requests = TimelineRequests(self._site, self._model, [self._optimizer], [*own, *keep])
+        self._requests.describe({**boundaries._asdict(), **data}, metrics or {})
         self._site.exit_handler.watch_rounds(self, self._site.rules, is_unlimited=True)
         self._site.exit_handler.end_training = self.end_training
-        return self._exchange
+        return self._requests
 
     @property
     def is_over(self) -> bool:
@@ -172,7 +171,7 @@ class Timeline:
             self._move_schedulers(self._round.position)
         else:
             if self.steps.count == 0:  # a restarted script would print its initial model's loss
-                self._exchange.load()
+                self._requests.load()
             self.steps.is_dry, self._data_before_dry_step = True, self._batches.state_dict()
         self._schedulers.begin_iteration()
 
@@ -229,7 +228,7 @@ class Timeline:
     @property
     def open_slot(self) -> int | None:
         """The slot of the request that an error fails."""
-        return None if self._request is None and not self.is_over else self._exchange.requests.slot
+        return None if self._request is None and not self.is_over else self._requests.requests.slot
 
     @property
     def steps_taken(self) -> int:
@@ -257,6 +256,7 @@ class Timeline:
                 "`for epoch in loader.epochs(n)`, on `for batch in loader`"
             )
         self._schedulers.check_rates()
+        self._requests.exchange.check_step()
 
     def _knows_iteration(self) -> bool:
         """Returns whether the schedulers can be put in their place. At the start they are."""
@@ -268,13 +268,13 @@ class Timeline:
 
     def _await_request(self) -> None:
         """Serves weir until it has a round, or a version that the script should validate."""
-        while self._request is None and (request := self._exchange.receive()) is not None:
+        while self._request is None and (request := self._requests.receive()) is not None:
             if length := request.message.get("length"):
                 self.boundaries = self.boundaries.with_length(length)
             if request.is_round or self._should_validate(request):
                 self._request, self.position = request, request.position
             else:
-                self._exchange.send_metrics(self._validations.metrics.get(request.version, {}))
+                self._requests.send_metrics(self._validations.metrics.get(request.version, {}))
 
     def _should_validate(self, request: Request) -> bool:
         if request.version in self._validations.metrics or not self.steps.is_active:
@@ -327,25 +327,25 @@ class Timeline:
     def _begin_round(self) -> _Round:
         assert self._request is not None
         self._schedulers.check_between_epochs()
-        self._exchange.module.follow(self._exchange.module.index.model)
+        self._requests.module.follow(self._requests.module.index.model)
         before, self._validated_weights = self._validated_weights, None
-        if before is not None and not torch.equal(before, sample_weights(self._exchange.module)):
+        if before is not None and not torch.equal(before, sample_weights(self._requests.module)):
             raise UnsupportedError(
                 "weir.prepare: the script changes the model's weights between epochs, which the "
                 "next round would undo: load a checkpoint after the loop, or use weir.join"
             )
-        self._exchange.load()
-        seed_everything(int(self._request.message["seed"]))
+        self._requests.load()
+        self._requests.exchange.begin_steps(int(self._request.message["seed"]))
         self.losses = Losses()
         return _Round(self._request, time.monotonic())
 
     def _count_step(self, round: _Round) -> None:
         is_last = round.is_last_step
         round.count_step()
-        self._exchange.show_steps(round.taken, round.request.message["steps"])
-        self._exchange.held_weights.record_step(self._optimizer)
+        self._requests.exchange.show_steps(round.taken, round.request.message["steps"])
+        self._requests.held_weights.record_step(self._optimizer)
         self._skipped_steps.record_attempt(is_skipped=self.steps.was_skipped)
-        if not is_last and not self._exchange.is_cancelled():
+        if not is_last and not self._requests.exchange.is_cancelled():
             return
         metrics = {
             "lr": float(self._optimizer.param_groups[0].get("lr") or 0),
@@ -355,7 +355,7 @@ class Timeline:
         }
         report = Report(*self.losses.summarize(), round.taken)._replace(metrics=metrics)
         self._unvalidated = round.request.end
-        self._exchange.send_update(round.request, report)
+        self._requests.send_update(round.request, report)
         self._request = self._round = None
 
     def _end_dry_step(self) -> None:
@@ -364,11 +364,11 @@ class Timeline:
             self._batches.load_state_dict(self._data_before_dry_step)
 
     def _begin_validation(self) -> None:
-        self._exchange.load()
+        self._requests.load()
         if self._request is not None and self.steps.is_active:
             self._move_schedulers(self.position, is_validated=True)
         self.is_at_boundary = self._schedulers.is_validating = True
-        self._validated_weights = sample_weights(self._exchange.module)
+        self._validated_weights = sample_weights(self._requests.module)
         waited = self._site.turn.acquire()
         is_real = self._site.welcome["kind"] == "cluster"  # simulated sites have a folder each
         self._validations.begin(self._request and self._request.version, waited * is_real)
@@ -381,9 +381,9 @@ class Timeline:
         self._validations.end(self.position)
         self._site.turn.release()
         if self.steps.is_active and self.position < self.boundaries.steps:
-            self._exchange.save_validation()  # an ending is not saved: a new process repeats it
+            self._requests.save_validation()  # an ending is not saved: a new process repeats it
         if self._request is not None and not self._request.is_round:
-            self._exchange.send_metrics(self._validations.metrics[self._request.version])
+            self._requests.send_metrics(self._validations.metrics[self._request.version])
             self._request = None
 
     def _decline_round(self, judged: int | None) -> None:
@@ -393,5 +393,5 @@ class Timeline:
                 "a script has stopped training with another model than the newest version, so the "
                 f"run ends at step {self.position}, with a model that this script has not judged",
             )
-        self._exchange.requests.decline_round(self._exchange.requests.slot)
+        self._requests.requests.decline_round(self._requests.requests.slot)
         self._request = None

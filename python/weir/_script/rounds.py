@@ -7,13 +7,13 @@ from typing import Any, NamedTuple
 
 from weir._protocol import semantics
 from weir._protocol.budget import RoundBudget
+from weir._protocol.checks import check
 from weir._protocol.connection import Connection, stated_size
 from weir._protocol.notices import UnsupportedError, warn
-from weir._protocol.seeds import seed_everything
 from weir._protocol.unread_keys import UnreadKeys
-from weir._script.copies import EarlyCopies
 from weir._script.ending import Ending
 from weir._script.evaluation import Evaluator
+from weir._script.exchange import Exchange
 from weir._script.local_decisions import FinalModel
 from weir._script.losses import RoundReport
 from weir._script.optimizers import Optimizers, Schedule
@@ -72,14 +72,13 @@ class Rounds:
         self.progress = Progress(options.budget)
         self._options, self._rules = options, options.rules
         self._connection, self._requests, self._evaluator = connection, requests, evaluator
-        self._ending, self._report, self._noise, self._unread = ending, report, noise, unread
+        self._ending, self._report, self._unread = ending, report, unread
         self._ranks, self._module = evaluator.ranks, evaluator.module
         self._steps_per_round = options.fixed_steps or options.local["steps"]
         self._work: dict[str, Any] = {}  # the message that began the round
         self._is_repeating_overlap = False  # that message waits for the overlapped steps
         self._steps_at_last_call: int | None = None  # of `end_iteration`
         self._first_step: int | None = None  # known when the first step begins
-        self._early_copies = EarlyCopies(self._module) if options.has_start else None
         # The ranks of one job may save the same file.
         watches_files = options.has_other_clients and self._ranks.count == 1
         self._saved_files = SavedFiles() if watches_files else None
@@ -93,6 +92,9 @@ class Rounds:
             self._overlap = Overlap(self._ranks, self._module, options.local)
             if self._kept is not None:
                 self._kept.add(self._overlap)
+        self._exchange = Exchange(
+            connection, requests, evaluator, noise, self._kept, has_start=options.has_start
+        )
 
     @property
     def open_slot(self) -> int | None:
@@ -159,9 +161,7 @@ class Rounds:
             self.progress.step = self._optimizers.steps
         if self._first_step is None:
             self._first_step = find_first_step(self._options.optimizers)
-        if self._early_copies is not None:
-            self._early_copies.check()
-            self._early_copies = None
+        self._exchange.check_step()
         if self._ending.owns_steps:
             self.progress.replace_own_calls()
 
@@ -184,13 +184,11 @@ class Rounds:
     def _exchange_if_due(self) -> None:
         if self._ending.is_over:
             return
-        self._connection.show_steps(
-            self._requests.slot, self._optimizers.steps, self._steps_per_round
-        )
+        self._exchange.show_steps(self._optimizers.steps, self._steps_per_round)
         if self._is_overlapping():
-            if self._optimizers.steps >= self._overlap.steps or self._is_cancelled():
+            if self._optimizers.steps >= self._overlap.steps or self._exchange.is_cancelled():
                 self._end_overlap()
-        elif self._optimizers.steps >= self._steps_per_round or self._is_cancelled():
+        elif self._optimizers.steps >= self._steps_per_round or self._exchange.is_cancelled():
             self._end_round()
             if self._overlap is not None and self._overlap.steps:
                 self._begin_overlap()
@@ -208,23 +206,19 @@ class Rounds:
         self._reset_round()
 
     def _end_overlap(self) -> None:
-        self._noise.check_round()
-        self._rebind_tensors()
+        self._exchange.end_steps()
         self._find_held_weights()
         self._overlap.end()
         if self._is_repeating_overlap:
             self._is_repeating_overlap = False
-            self._module.load(self._requests.tensors)
+            self._exchange.load_version()
             self._train_from_version()
         else:
             self._wait_for_round()
 
     def _end_round(self) -> None:
         """Sends the trained model, with the name of the state that belongs to it."""
-        self._noise.check_round()
-        self._rebind_tensors()
-        self._module.verify()
-        self._module.store(self._requests.tensors)
+        self._exchange.store_model()
         self._find_held_weights()
         if self._saved_files is not None:
             self._saved_files.check()
@@ -234,47 +228,34 @@ class Rounds:
             more["first_step"] = self._first_step
         if self._options.count_samples:
             more["own"] = self._evaluator.weight = stated_size(self._options.count_samples())
-        if self._overlap is not None and not self._is_cancelled():
+        if self._overlap is not None and not self._exchange.is_cancelled():
             self._overlap.record_sent(self._work)
             if budget := self.progress.budget:
                 self._overlap.budget = budget.after(self._optimizers.steps)
-        state = b"" if self._kept is None else self._save_kept()
+        self._require_kept_optimizers()
+        state = self._exchange.save_state(self.number)
         if self._overlap is not None:
             more["seconds"] = self._overlap.measure_round()
-        if not self._is_cancelled_here():
+        if not self._exchange.is_cancelled_here():
             self._unread.end_round()
         if self.progress.budget and self._optimizers.last_rate is not None:
             self._report.add_rate(float(self._optimizers.last_rate))
         steps = self._optimizers.steps
         report = self._report.report._replace(loss=loss, samples=samples, steps=steps)
-        self._connection.send_report(self._requests.slot, report, state, **more)
+        self._exchange.send_update(report, state, **more)
 
     def _find_held_weights(self) -> None:
         if self._rules in semantics.WHOLE_TRAINING_STATE:
             self._optimizers.held_weights.end_round(self._optimizers.list_active())
 
-    def _save_kept(self) -> bytes:
+    def _require_kept_optimizers(self) -> None:
+        if self._kept is None:
+            return
         if others := self._optimizers.find_others(self._kept.objects):
             raise UnsupportedError(
                 f"keep lacks an optimiser ({type(others[0]).__name__}) that trains the model: "
                 "pass a list of all optimisers to attach"
             )
-        if self._is_cancelled():  # weir discards the round
-            self._kept.invalidate()
-            return b""
-        state: bytes = self._kept.save(self.number)
-        return state
-
-    def _rebind_tensors(self) -> None:
-        self._module.follow(self._module.index.model)
-
-    def _is_cancelled(self) -> bool:
-        """Whether weir no longer wants this round: the next one begins at once."""
-        return self._ranks.broadcast_flag(self._is_cancelled_here())
-
-    def _is_cancelled_here(self) -> bool:
-        flag = self._connection.cancel_flag(self._requests.slot)
-        return flag is not None and bool(flag[0])
 
     def _wait_for_round(self) -> None:
         if work := self._requests.wait_for_round(declines=self.has_finished):
@@ -289,7 +270,7 @@ class Rounds:
 
     def _begin_round(self, message: dict[str, Any], state: bytearray) -> None:
         self._work = message
-        self._module.load(self._requests.tensors)
+        self._exchange.load_version()
         is_restored = False
         if self._kept is not None:
             if self.number == 0 and self._rules in semantics.SAVED_INITIAL_STATE:
@@ -310,6 +291,7 @@ class Rounds:
         if self._kept is not None:
             self._kept.warn_of_replaced_rates()
 
+    @check
     def _warn_if_restarted(self, round: int) -> None:
         """Warns, in a process's first round, if an earlier process had state that is now lost."""
         if record_first_round(round) < round:
@@ -331,8 +313,7 @@ class Rounds:
 
     def _seed_steps(self, seed: int, lr: float | None) -> None:
         """Sets the random generators and the scheduled learning rate for the next steps."""
-        seed_everything((seed + self._ranks.rank) % 2**64)
-        self._noise.begin_round()
+        self._exchange.begin_steps(seed)
         if self._rules in semantics.SCHEDULED_SCRIPTS:
             self.schedule.begin_round(lr)
 

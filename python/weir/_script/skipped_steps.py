@@ -9,6 +9,7 @@ from typing import Any
 
 import torch
 
+from weir._protocol.checks import check
 from weir._protocol.notices import warn
 
 # GradScaler halves its scale after each skipped step, so no lower scale helps after this many.
@@ -48,6 +49,7 @@ class SkippedSteps:
                 "use bfloat16 or float32, or a lower learning rate",
             )
 
+    @check
     def record_loss(self, loss: Any) -> None:
         """Runs for each batch, since a script may also skip a step itself."""
         self._batches += 1

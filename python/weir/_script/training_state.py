@@ -19,6 +19,7 @@ from typing import IO, Any
 import torch
 
 from weir._protocol import state_codec
+from weir._protocol.checks import check
 from weir._protocol.notices import UnsupportedError, warn
 from weir._torch.binding import Module
 from weir._torch.parallel import is_sharded, to_local
@@ -169,6 +170,7 @@ class Kept:
             self._write(self._initial)
         return is_loaded
 
+    @check
     def warn_of_replaced_rates(
         self, advice: str = "Undo it and resume with another local.lr"
     ) -> None:

@@ -7,9 +7,11 @@ from typing import Any, NamedTuple
 
 from weir._prepared.site import Site
 from weir._script.evaluation import Evaluator
+from weir._script.exchange import Exchange
 from weir._script.master_weights import HeldWeights
 from weir._script.requests import Requests
 from weir._script.training_state import Kept
+from weir._torch.opacus_noise import NoiseGuard
 from weir.trainer import Report
 
 
@@ -40,16 +42,23 @@ class Request(NamedTuple):
         return int(self.message["version"])
 
 
-class Exchange:
-    """Moves the model between the script and weir, with the parts that `attach` uses."""
+class TimelineRequests:
+    """Receives the requests of a script's timeline, and answers them through an `Exchange`."""
 
-    def __init__(self, site: Site, model: Any, optimizer: Any, keep: Sequence[Any]) -> None:
-        self._site, self._optimizer = site, optimizer
-        self.module = site.job.bind_module(model, (), site.welcome.get("start"), site.rules)
+    def __init__(
+        self, site: Site, model: Any, optimizers: Sequence[Any], keep: Sequence[Any]
+    ) -> None:
+        self._site, self._optimizers = site, list(optimizers)
+        start = site.welcome.get("start")
+        self.module = site.job.bind_module(model, (), start, site.rules)
         evaluator = Evaluator(site.job.ranks, self.module, model, None, {}, True, 1)
         self.requests = Requests(site.connection, evaluator, site.ending)
         self.held_weights = HeldWeights()
-        self._kept = Kept(site.job.ranks, self.module, [optimizer], keep)
+        self._kept = Kept(site.job.ranks, self.module, self._optimizers, keep)
+        noise = NoiseGuard(site.welcome["kind"], only_warns=True)
+        self.exchange = Exchange(
+            site.connection, self.requests, evaluator, noise, self._kept, has_start=bool(start)
+        )
         self._has_restored = False
 
     def describe(self, timeline: Mapping[str, Any], metrics: Mapping[str, str]) -> None:
@@ -89,30 +98,14 @@ class Exchange:
     def load(self) -> None:
         """Gives the module the version of the open request, or the final model."""
         self.module.follow(self.module.index.model)
-        self.module.load(self.requests.tensors)
+        self.exchange.load_version()
         self.held_weights.begin_round()
-
-    def is_cancelled(self) -> bool:
-        """Returns whether weir no longer wants the open round."""
-        flag = self._site.connection.cancel_flag(self.requests.slot)
-        return flag is not None and bool(flag[0])
-
-    def show_steps(self, done: int, planned: int) -> None:
-        """Lets weir see how far the open round has come."""
-        self._site.connection.show_steps(self.requests.slot, done, planned)
 
     def send_update(self, request: Request, report: Report) -> None:
         """Answers a round with the trained model, and the name of the state that belongs to it."""
-        self.module.follow(self.module.index.model)
-        self.module.verify()
-        self.module.store(self.requests.tensors)
-        self.held_weights.end_round([self._optimizer])
-        state = b""
-        if self.is_cancelled():
-            self._kept.invalidate()
-        else:
-            state = self._kept.save(request.message["round"])
-        self._site.connection.send_report(self.requests.slot, report, state)
+        self.exchange.store_model()
+        self.held_weights.end_round(self._optimizers)
+        self.exchange.send_update(report, self.exchange.save_state(request.message["round"]))
 
     def send_metrics(self, metrics: Mapping[str, float]) -> None:
         """Answers a validation. Without metrics, this site has no part in it."""
