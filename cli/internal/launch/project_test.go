@@ -20,7 +20,7 @@ func TestALaunchOfAReleaseCanBeRepeated(t *testing.T) {
 	if err := os.WriteFile(file, []byte("{aggregate: {kind: fedfix}, staleness: {kind: gap}}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, release := range []string{"76141677", "eaef009d", "a2a0ebf1"} {
+	for _, release := range []string{"76141677", "eaef009d", "a2a0ebf1", "198f5f89"} {
 		dir := t.TempDir()
 		err := os.CopyFS(dir, os.DirFS("testdata/released/"+release))
 		old, openErr := Open(dir)
