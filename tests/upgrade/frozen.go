@@ -21,10 +21,13 @@ var slowTestsPattern = regexp.MustCompile(`^(pytest/(bench|export|jax|join|model
 	`pytest/(hf_progress|interruptions|joining|secure_aggregation|stalling|steering|validation|waits|whole_scripts)|` +
 	`example/(actors|cifar10|classp|fashion|graph|gymnasium|halpern|languages|lora|operators|personal|news|spirals))$`)
 
+const testscriptsPattern = "cli/testdata/*.txtar"
+
 // releaseTestChecks run the release's own tests against today's build.
 func (p *releasePair) releaseTestChecks() (checks []check) {
+	source := os.DirFS(p.old.sourceDir)
 	glob := func(pattern string) []string {
-		files, _ := fs.Glob(os.DirFS(p.old.sourceDir), pattern) //nolint:errcheck // the patterns are valid
+		files, _ := fs.Glob(source, pattern) //nolint:errcheck // the patterns are valid
 		return files
 	}
 	for _, file := range append(glob("python/tests/test_*.py"), glob("examples/*/test_*.py")...) {
@@ -37,15 +40,15 @@ func (p *releasePair) releaseTestChecks() (checks []check) {
 			group = "example/"
 		}
 		checks = append(checks, check{
-			name: group + name, needsPython: true,
+			name: group + name, needsPython: true, digest: hashTest(source, file),
 			run: func(ctx context.Context, dir string) ([]difference, error) { return p.runPytest(ctx, dir, file) },
 		})
 	}
-	for _, file := range glob("cli/testdata/*.txtar") {
+	for _, file := range glob(testscriptsPattern) {
 		name := strings.TrimSuffix(path.Base(file), ".txtar")
 		checks = append(checks, check{
-			name: "script/" + name,
-			run:  func(ctx context.Context, _ string) ([]difference, error) { return p.runScript(ctx, name) },
+			name: "script/" + name, digest: hashTest(source, file),
+			run: func(ctx context.Context, _ string) ([]difference, error) { return p.runScript(ctx, name) },
 		})
 	}
 	for i := range checks {

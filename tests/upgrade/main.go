@@ -109,6 +109,11 @@ func checkUpgrades(ctx context.Context, o options) error {
 	if len(checks) == 0 {
 		return fmt.Errorf("--run %s: no check matches; --full --list prints their names", o.Run)
 	}
+	var isRunElsewhere map[string]bool
+	if !o.Full && o.Run == "" {
+		isRunElsewhere = hashTestscripts(os.DirFS("."))
+	}
+	checks = dropDuplicates(checks, isRunElsewhere, os.Stderr)
 	if o.List {
 		for _, c := range checks {
 			fmt.Println(c.name)

@@ -19,6 +19,7 @@ type check struct {
 	name        string
 	slow        bool // left out of the short form
 	needsPython bool
+	digest      string // equal for the released tests that do the same; empty for other checks
 	run         checkFunc
 }
 
