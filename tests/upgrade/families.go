@@ -21,7 +21,11 @@ type family struct {
 var recordedReleases = []struct{ version, newValues string }{
 	{"0.6.0", ""},
 	{"0.7.0", "steps short-error log-adds-metric"},
+	{"0.8.0", "prepared-epochs prepared-steps prepared-transformers prepared-lightning"},
 }
+
+// preparedSettings give --set the keys that docs/one-script.md names, and keys of each section of config.yaml.
+const preparedSettings = "step-factor best seed timeouts short-rounds uncompressed density feedback norm-bound latency patience refused"
 
 var families = []family{
 	{
@@ -85,6 +89,20 @@ var families = []family{
 			newSwitches("on_validation_start on_validation_model_eval on_train_epoch_end log optimizer_step backward "+
 				"transfer_batch_to_device plateau-scheduler manual-optimisation keep")...),
 		excluded: [][]string{{"manual-optimisation", "optimizer_step plateau-scheduler"}},
+	},
+	{
+		name: "prepared", script: "prepared.sh", program: "prepared.py",
+		axes: []axis{
+			// docs/one-script.md
+			newAxis("FORM", "prepared-epochs prepared-steps prepared-transformers prepared-lightning"),
+			newAxis("MACHINES", "simulated slow-links compared ssh"),
+			{"SETTING", append([]string{""}, strings.Fields(preparedSettings)...)},
+		},
+		// A setting means the same in every form, and each program starts PyTorch three times.
+		excluded: [][]string{
+			{preparedSettings, "prepared-steps prepared-transformers prepared-lightning slow-links compared ssh"},
+			{"prepared-steps prepared-transformers prepared-lightning", "slow-links compared"},
+		},
 	},
 }
 
