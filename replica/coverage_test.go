@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -116,5 +117,28 @@ func TestPatienceEndsARunWhoseThirdSiteNeverJoins(t *testing.T) {
 	}
 	if next, err := r.Evaluated(2, worse, 0); err != nil || next.Kind != ledger.Stop {
 		t.Errorf("after a worse evaluation: %v, %v", next.Kind, err)
+	}
+}
+
+func TestOwnDataKeepsOneSiteFromReachingTheTarget(t *testing.T) {
+	r := playEvaluations(t, ledger.NewestRules, []evaluationStep{
+		{losses: []float64{8}}, {losses: []float64{2}, best: 1, decides: true},
+	})
+	warnings := finalCheck{&r.config, r.Ledger, r.Journal, r.Problem, &record.Summary{}}.listFindings()
+	if !strings.Contains(fmt.Sprint(warnings), "set clients.own_data: true") {
+		t.Errorf("no warning names the key: %q", warnings)
+	}
+	playEvaluations(t, ledger.NewestRules, []evaluationStep{
+		{losses: []float64{8}, best: -1}, {losses: []float64{2}, best: -1}, {losses: []float64{2, 9, 9}, best: 2, decides: true},
+	}, "clients.own_data=true")
+}
+
+func TestFinalIsNeverAnEarlierVersionsValue(t *testing.T) {
+	r := playEvaluations(t, ledger.NewestRules, []evaluationStep{{losses: []float64{8, 8, 8}}})
+	if _, err := r.Evaluated(1, problem.Metrics{{Name: "error", Value: 1}}, 0); err != nil {
+		t.Fatal(err)
+	}
+	if all := r.Journal.Summaries(); !math.IsNaN(all["loss"].Final) || all["loss"].Best != 8 || all["error"].Final != 1 {
+		t.Errorf("got %+v", all)
 	}
 }

@@ -179,3 +179,39 @@ def test_a_corrected_function_continues_its_run() -> None:
         )
     assert weir.simulate(resume="run", select=define(cell.format("count"))).summary["versions"] == 4
     assert "select changed after version 2" in call_weir("report", "run").stdout
+
+
+WITH_CHILD = """
+import importlib, subprocess, numpy as np, weir
+subprocess.run("true")
+step = importlib.import_module("sm" + "all").STEP
+class Site(weir.Trainer):
+    metrics = {"x": "up"}
+    def samples(self, client): return 1
+    def start(self): return {"x": np.zeros(1, "f")}
+    def evaluate(self, model): return {"x": float(model["x"][0])}
+    def work(self, client, model, round): return {"x": model["x"] + step}, weir.Report(1.0, 1)
+weir.serve(Site)
+"""
+
+
+@pytest.mark.parametrize("is_set", [False, True])
+def test_a_key_says_that_a_child_process_loads_no_code(is_set: bool) -> None:
+    problem = {"kind": "program", "command": [sys.executable, "train.py"], "processes": 1}
+    config = {"problem": problem | {"loaded_code_only": is_set}, "stop": {"versions": 1}}
+    Path("run.yaml").write_text(json.dumps(config | {"clients": {"count": 1}}))
+    for name, text in {"train.py": WITH_CHILD, "small.py": "STEP = 1", "plot.py": ""}.items():
+        Path(name).write_text(text)
+
+    def sweep_after_edit(name: str, text: str) -> tuple[int, bool]:
+        Path(name).write_text(text)
+        command = [binary(), "sweep", "run.yaml", "--over=seed=1", "--seeds=1", "--out=grid"]
+        said = subprocess.run(command, capture_output=True, text=True, check=True).stderr
+        return len(list(Path("grid").glob("run-*"))), "set problem.loaded_code_only" in said
+
+    assert sweep_after_edit("plot.py", "") == (1, False)
+    assert sweep_after_edit("plot.py", "# edited") == ((1, False) if is_set else (2, True))
+    if not is_set:
+        command = [binary(), "report", *map(str, Path("grid").glob("run-*"))]
+        assert "problem.loaded_code_only" in subprocess.check_output(command, text=True)
+    assert sweep_after_edit("small.py", "STEP = 20") == (2 if is_set else 3, False)
