@@ -229,4 +229,6 @@ const (
 const (
 	// PrimaryMetricsDiverge ends a run as diverged if its first or a deciding metric is NaN, and it has no metric named loss.
 	PrimaryMetricsDiverge Behaviour = Release090
+	// CountedScripts sends a prepared script the steps of an epoch, so that it may begin at any number.
+	CountedScripts Behaviour = Release090
 )
