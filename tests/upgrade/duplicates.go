@@ -33,7 +33,9 @@ var inputFolders = []struct {
 
 var (
 	// wordPattern matches a word, a file name, or the beginning of one that a format string completes.
-	wordPattern    = regexp.MustCompile(`[\w-]+(\.\w+|\{)?`)
+	wordPattern = regexp.MustCompile(`[\w-]+(\.\w+|\{)?`)
+	// prosePattern matches a docstring or a comment, which cite files that no test reads.
+	prosePattern   = regexp.MustCompile(`(?m)^[ \t]*("""[A-Z](?s:.*?)"""|#.*)|  # .*`)
 	listingPattern = regexp.MustCompile(`glob\(|iterdir\(|listdir\(|copytree\(`)
 )
 
@@ -83,8 +85,12 @@ func (in testInputs) addFile(name string) {
 		return
 	}
 	in.digests[name] = fmt.Sprintf("%x", sha256.Sum256(text))
-	if slices.Contains([]string{".py", ".sh", ".txtar"}, path.Ext(name)) {
-		in.addNamedEntries(string(text))
+	if slices.Contains([]string{".py", ".sh", ".txtar", ".yaml"}, path.Ext(name)) {
+		code := prosePattern.ReplaceAllString(string(text), "")
+		if strings.HasPrefix(name, "examples/") && strings.Contains(code, "../") {
+			code += " examples" // it may name a neighbour without that word
+		}
+		in.addNamedEntries(code)
 	}
 }
 
@@ -106,17 +112,16 @@ func (in testInputs) addNamedEntries(text string) {
 			name, full := strings.ToLower(entry.Name()), path.Join(folder.path, entry.Name())
 			isCompleted := slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 			isNamed := words[name] || folder.isByStem && (words[cutExtension(name)] || isCompleted)
-			if (isNamed || isListed) && !isSearchedApart(full) {
+			if (isNamed || isListed) && !slices.Contains(ignoredFolders, full) {
 				in.addTree(full)
 			}
 		}
 	}
 }
 
-// isSearchedApart reports whether a folder's own entries are inputs, or whether today's package replaces it.
-func isSearchedApart(folder string) bool {
-	return slices.Contains([]string{"python/weir", "python/tests", "python/tests/trainers"}, folder)
-}
+// ignoredFolders are no input as a whole: today's package replaces the first, the next two are among inputFolders,
+// and the last only tunes the garbage collector.
+var ignoredFolders = []string{"python/weir", "python/tests", "python/tests/trainers", "python/tests/startup"}
 
 func cutExtension(name string) string { return strings.TrimSuffix(name, path.Ext(name)) }
 

@@ -12,7 +12,7 @@ func TestATestDiffersWithAnyFileThatItNames(t *testing.T) {
 		"python/tests/test_a.py":           `from sites import run; run(f"ranks_{kind}.py", "examples/hospitals", "configs/small.yaml")`,
 		"python/tests/conftest.py":         "import host",
 		"python/tests/host.py":             "",
-		"python/tests/sites.py":            "import task",
+		"python/tests/sites.py":            `"""Unlike other.py."""` + "\nimport task",
 		"python/tests/test_b.py":           `for config in (ROOT / "configs").glob("*.yaml"): pass`,
 		"python/tests/trainers/task.py":    "",
 		"python/tests/trainers/ranks_x.py": "",
