@@ -172,6 +172,9 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	w.lacksFinalModel, w.passingFindings = h.LacksFinalModel, l.findings.relayWorker(h)
 	if state.Problem != nil {
 		s.Frozen = state.Problem.FrozenDigest
+		if h.Since == (protocol.ExchangeID{}) {
+			s.DataSample = state.Problem.DataSample
+		}
 	}
 	w.heedsRepeatedAcks = h.Rules > ledger.RulesV4
 	w.isV3Worker.Store(!semantics.Has(h.Rules, semantics.LimitedReuse) && semantics.Has(state.Ledger.Rules(), semantics.LimitedReuse))

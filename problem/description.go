@@ -60,6 +60,8 @@ type Description struct {
 	CanOverlap bool `json:",omitzero"`
 	// Timeline is that of a script that calls weir.prepare, or nil.
 	Timeline *Timeline `json:",omitzero"`
+	// DataSample is that of such a script, or nil.
+	DataSample *DataSample `json:",omitzero"`
 	// WantsFinalModel is true if the problem's programs get the run's result: see Finish.
 	WantsFinalModel bool `json:"-"`
 
@@ -280,7 +282,7 @@ func (d *Description) Digest() string {
 	shared.Unweighted = false                                             // equal weights are the same problem, whether declared or assumed
 	shared.Saved, shared.Order, shared.HFConfig = nil, nil, ""            // the form of the model file does not affect training
 	shared.Partition, shared.ClientNames, shared.CodeDigest = "", nil, "" // sites may have programs of their own
-	shared.FrozenDigest, shared.OpenMetrics = "", false
+	shared.FrozenDigest, shared.OpenMetrics, shared.DataSample = "", false, nil
 	if d.OpenMetrics {
 		shared.Measures = nil
 	}

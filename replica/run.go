@@ -9,6 +9,7 @@ import (
 	"weir/fleet"
 	"weir/internal/diagnose"
 	"weir/internal/ending"
+	"weir/internal/finding"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
@@ -164,6 +165,9 @@ func (r *Run[T]) Validated(version uint64, all []problem.Own) error {
 	if !r.evaluatesOwnData() && r.config.Clients.Maximum == 0 && !r.config.Problem.IsPrepared() &&
 		semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
 		r.Journal.Absences.countEvaluation(len(all))
+	}
+	if r.config.Problem.IsPrepared() && !r.Journal.Findings.Has(finding.MetricsDiffer) {
+		r.Journal.raiseFinding(checkAgreement(version, all, r.config.Checkpoint.Best))
 	}
 	return r.Journal.recordClientMetrics(version, all, r.Problem)
 }

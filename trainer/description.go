@@ -49,7 +49,13 @@ type modelDescription struct {
 	// Functions lists the user's functions that the program serves: combine and select.
 	Functions []string `json:"functions"`
 	// Timeline is set by a script that calls weir.prepare.
-	Timeline *problem.Timeline `json:"timeline"`
+	Timeline *timelineDescription `json:"timeline"`
+}
+
+// timelineDescription has the timeline, which must be the same in all processes, and what may differ with a warning.
+type timelineDescription struct {
+	problem.Timeline
+	DataSample map[string][]float64 `json:"data_sample"`
 }
 
 // warmStartInfo says what a program has loaded from problem.start, besides the federated tensors.
@@ -130,7 +136,9 @@ func (d *modelDescription) toProblemDescription(clients int, hosted ...uint32) (
 	p := &problem.Description{Dim: d.Dim, Samples: d.Samples, Saved: d.Saved, Order: d.Order, HFConfig: d.HFConfig}
 	p.StartLoaded, p.StartMissing, p.StartDigest = d.Start.Loaded, d.Start.Missing, d.Start.Digest
 	p.OpenMetrics, p.FrozenDigest, p.WantsFinalModel = d.OpenMetrics, problem.Brief(d.Frozen), d.Finishes
-	p.Timeline = d.Timeline
+	if d.Timeline != nil {
+		p.Timeline = &d.Timeline.Timeline
+	}
 	switch {
 	case d.Own < 0:
 		return nil, fmt.Errorf("own is %d: the number of samples must be at least 1", d.Own)

@@ -12,6 +12,7 @@ import (
 
 	"weir/internal/finding"
 	"weir/internal/semantics"
+	"weir/problem"
 )
 
 // slotsPerProcess is the number of vectors per process: one in use, and one for the next request.
@@ -253,12 +254,16 @@ func (s *session) handshake(in *bufio.Reader) error {
 		return newProtocolError("sent an invalid model description: %w", err)
 	}
 	p.Warnings, p.CanOverlap = s.pool.run.listUnusedFunctions(d.Functions), s.pool.run.MayOverlap && d.FollowsOverlap
+	if d.Timeline != nil && semantics.Has(s.pool.run.Rules.Number(), semantics.DataSamples) {
+		p.DataSample = problem.NewDataSample(uint32(s.number), d.Timeline.DataSample)
+	}
 	if err := s.pool.registerDescription(d.Float, p); err != nil {
 		return err
 	}
 	if err := p.CompareFrozen(s.pool.description.FrozenDigest); err != nil {
 		s.pool.warnOnce(err)
 	}
+	s.pool.warnOnce(p.DataSample.Compare(s.pool.description.DataSample))
 	validates := s.pool.run.MustValidate
 	if d.Validates != nil {
 		validates = *d.Validates

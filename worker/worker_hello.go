@@ -176,6 +176,9 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	if err := w.identity.description.CompareFrozen(g.answer.Frozen); err != nil {
 		w.frozenWarning.Do(func() { w.warn(err) })
 	}
+	if err := w.identity.description.DataSample.Compare(g.answer.DataSample); err != nil {
+		w.dataWarning.Do(func() { w.warn(err) })
+	}
 	w.heartbeats.clockSample = protocol.Exchange{Time: g.answer.Time, Sent: g.sentAt.UnixNano(), Heard: g.answeredAt.UnixNano()}
 	for _, n := range g.answer.Clients {
 		w.heartbeats.hasClientStates = true

@@ -1,4 +1,38 @@
 package finding
 
+// The files of a prepared script are in doubt. cli/internal/delivery has the rules.
+const (
+	NoScriptEnded     Kind = "no_script_ended"
+	MissedValidations Kind = "missed_validations"
+	DisturbedFolder   Kind = "disturbed_folder"
+)
+
+// The machines of a prepared script see different data. The evidence reference is the client that the subject differs from.
+const (
+	SamplesDiffer  Kind = "samples_differ"
+	MetricsDiffer  Kind = "metrics_differ"
+	dataDifference      = "Usual causes: another copy of the data, files listed without sorted(), or a split that has no seed " +
+		"or precedes import weir"
+)
+
+// SameBatches says that two machines of a prepared script train on the same batches.
+const SameBatches Kind = "same_batches"
+
 // scriptRules has the findings about the result of a prepared script.
-var scriptRules = ruleGroup{rule{}, map[Kind]rule{}}
+var scriptRules = ruleGroup{rule{}, map[Kind]rule{
+	NoScriptEnded: {text: "no script has ended well, so the script's files[, which come from {hosts},] may be incomplete[: {quote}]"},
+	MissedValidations: {text: "no script has seen all validations with its variables intact and then ended well, so the script's best " +
+		"checkpoint[, which comes from {hosts},] may be only the best since a restart: the run's own is models/best.safetensors"},
+	DisturbedFolder: {text: "a script that has failed or has missed a validation shares its folder[ on {hosts}] with the delivered " +
+		"one, and may have overwritten its files: the run's own models are model.safetensors and models/best.safetensors"},
+	SamplesDiffer: {
+		text: "the training data of client {client}[ on {hosts}] differs from that of client {reference}[ on {reference_host}], at " +
+			"{differing} of {samples} compared samples, so they may learn other labels, or each other's validation data. " + dataDifference,
+		isLocal: true,
+	},
+	SameBatches: {text: "clients {first} and {second} train on the same batches, so one of them adds nothing: the script draws them from " +
+		"a generator with a fixed seed, or has opened its loader before weir.prepare. Add loader.machine to that seed, or take the " +
+		"batches from loader.steps"},
+	MetricsDiffer: {text: "the machines' validation data may differ: for version {version}, {name} is {value:%.4g} for client {client}" +
+		"[ on {hosts}], but {reference_value:%.4g} for client {reference}[ on {reference_host}]. " + dataDifference},
+}}

@@ -26,7 +26,7 @@ func (k Kind) findRule() rule {
 func (k Kind) IsAlarm() bool { return rules[k].isAlarm }
 
 // urgentKinds say that the rest of a run may be wasted.
-var urgentKinds = []Kind{FallenBack, ZeroWeights, ShortWindow, CostlyTransfers, RareReporter, StopNeedsClient}
+var urgentKinds = []Kind{FallenBack, ZeroWeights, ShortWindow, CostlyTransfers, RareReporter, StopNeedsClient, MetricsDiffer}
 
 // IsUrgent reports whether a simulation shows findings of this kind at once, and not only at its end.
 func (k Kind) IsUrgent() bool { return slices.Contains(urgentKinds, k) }

@@ -231,4 +231,6 @@ const (
 	PrimaryMetricsDiverge Behaviour = Release090
 	// CountedScripts sends a prepared script the steps of an epoch, so that it may begin at any number.
 	CountedScripts Behaviour = Release090
+	// DataSamples adds a sample of a prepared script's data to the problem's description in the log.
+	DataSamples Behaviour = Release090
 )
