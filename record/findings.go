@@ -46,6 +46,22 @@ func AddLateFindings(dir string, late []finding.Finding) error {
 	return writeSummary(filepath.Join(dir, summaryFile), s)
 }
 
+// AmendFindings replaces each finding in the summary of a finished run with one that says more.
+func AmendFindings(dir string, amend func(finding.Finding) finding.Finding) error {
+	s, isFound, err := ReadSummary(dir)
+	hasChanged := false
+	for i, old := range s.Findings {
+		s.Findings[i] = amend(old)
+		if j := slices.Index(s.Warnings, old.Text); j >= 0 && s.Findings[i].Text != old.Text {
+			s.Warnings[j], hasChanged = s.Findings[i].Text, true
+		}
+	}
+	if err != nil || !isFound || !hasChanged {
+		return err
+	}
+	return writeSummary(filepath.Join(dir, summaryFile), s)
+}
+
 // WorkerFindingsFile has the findings of a worker whose run has ended, in the worker's folder.
 const WorkerFindingsFile = "findings.json"
 

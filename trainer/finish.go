@@ -22,9 +22,13 @@ const DefaultExitTimeout = 10 * time.Minute
 // Finish gives the final model to the program, which may export it. With isolated clients every
 // process gets it, and Finish waits while the scripts run the code after their loops.
 func (p *Pool[T]) Finish(ctx context.Context, e problem.Ending[T]) {
-	limit := cmp.Or(p.config.ExitTimeout, DefaultExitTimeout)
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("it was still running after %v: raise problem.exit_timeout", limit))
-	defer cancel()
+	limit := p.config.ExitTimeout
+	if limit > 0 || !p.run.IsPrepared { // what a prepared script writes after its loop is the run's result
+		limit = cmp.Or(limit, DefaultExitTimeout)
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, limit, fmt.Errorf("it was still running after %v: raise problem.exit_timeout", limit))
+		defer cancel()
+	}
 	r := request{Op: "finish", Version: e.Version, isForClient: p.config.Isolate}
 	if e.Export != "" {
 		r.Export, _ = filepath.Abs(e.Export) // the program has another working directory
@@ -35,7 +39,13 @@ func (p *Pool[T]) Finish(ctx context.Context, e problem.Ending[T]) {
 		own := r
 		own.Client, r.Export = number, ""
 		processes.Go(func() {
-			if err := p.finishProcess(ctx, own, fillWith(e.X)); err != nil && p.config.Warn != nil && p.lostTraining.Load() == nil {
+			err := p.finishProcess(ctx, own, fillWith(e.X))
+			if err != nil && errors.Is(err, ctx.Err()) {
+				p.recordExit(number, context.Cause(ctx))
+			} else {
+				p.recordExit(number, err)
+			}
+			if err != nil && p.config.Warn != nil && p.lostTraining.Load() == nil {
 				p.config.Warn(p.explainFailedEnding(ctx, number, err))
 			}
 		})
@@ -105,7 +115,10 @@ func (p *pool) explainFailedEnding(ctx context.Context, client int, err error) f
 
 // announceWait tells the user why the run has not ended yet.
 func (p *pool) announceWait(limit time.Duration) {
-	evidence := finding.Evidence{"duration": limit, "who": "trainer"}
+	evidence := finding.Evidence{"who": "trainer"}
+	if limit > 0 {
+		evidence["duration"] = limit
+	}
 	if p.config.Isolate {
 		var clients []string
 		p.mu.Lock()

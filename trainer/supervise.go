@@ -84,6 +84,7 @@ func (p *pool) IsRetryingStart(client int) bool {
 
 // runProcess runs one process from start to exit, and returns why it exited.
 func (p *pool) runProcess(number int, previousStart string) (*session, *Error) {
+	p.forgetExit(number)
 	program, err := startProgram(&p.config, number, append(p.rankEnvironment(number), "WEIR_PREVIOUS_START="+previousStart))
 	if err != nil {
 		return nil, &Error{What: "could not be run: " + err.Error()}
