@@ -138,10 +138,14 @@ func (c *launchFetchCmd) Run(ctx context.Context, term console.Terminal) error {
 		if err != nil && l.Traits().SharesFiles && ctx.Err() == nil { // its files need no answer from the cluster
 			state, err = launch.State{}, nil
 		}
-		if err == nil {
-			_, err = c.fetchResults(ctx, term, l, b, state.Stage)
+		if err != nil {
+			return err
 		}
-		return err
+		out, err := c.fetchResults(ctx, term, l, b, state.Stage)
+		if err != nil {
+			return err
+		}
+		return checkDeliveredStatus(out)
 	})
 }
 
@@ -217,7 +221,9 @@ func collectFetched(term console.Terminal, l *launch.Launch, out string, stage l
 		fmt.Fprintf(term.Err, "weir: warning: %s missed the end of the run, so clients/ has the states of the last rounds there\n",
 			words.ShortList(late))
 	}
-	return cmp.Or(err, copyCodeRecord(l.Dir, incoming), (&nodesCollectCmd{Dir: out, shown: l.ShownFindings()}).collect(term))
+	collect := &nodesCollectCmd{Dir: out, shown: l.ShownFindings()}
+	collect.amend = func(incoming string) error { return settleDelivery(l, incoming, out, stage) }
+	return cmp.Or(err, copyCodeRecord(l.Dir, incoming), collect.collect(term))
 }
 
 // reportOutcome fetches the results of a launch whose wait has ended with outcome, and returns why the
@@ -261,7 +267,7 @@ func (c *launchFetchCmd) reportOutcome(
 	if advice := adviseAfterFailedLaunch(l); advice != "" {
 		fmt.Fprintln(term.Err, "weir: "+advice)
 	}
-	return cmp.Or(checkRunResult(loaded.Summary), outcome)
+	return cmp.Or(checkRunResult(loaded.Summary), outcome, checkDeliveredStatus(out))
 }
 
 // printDeliveredFiles says where the results of a prepared script are.
@@ -272,8 +278,10 @@ func printDeliveredFiles(out io.Writer, l *record.Loaded) {
 	if runfolder.PathExists(launch.FindScriptLog(l.Dir), "") {
 		fmt.Fprintf(out, "  %-19s %s\n", "the script's output", launch.FindScriptLog(l.Dir))
 	}
-	if runfolder.PathExists(l.Dir, launch.OutputFolder) {
-		fmt.Fprintf(out, "  %-19s %s\n", "the script's files", filepath.Join(l.Dir, launch.OutputFolder))
+	for i, label := range []string{"the script's files", "its files in ..", "its files in ../.."} {
+		if folder := launch.OutputFolders[i]; runfolder.PathExists(l.Dir, folder) {
+			fmt.Fprintf(out, "  %-19s %s\n", label, filepath.Join(l.Dir, folder))
+		}
 	}
 	if best := l.Summary.BestModel; best != nil {
 		fmt.Fprintf(out, "  %-19s %s, of version %d\n", "best model", filepath.Join(l.Dir, best.File), best.Version)

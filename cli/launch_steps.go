@@ -32,6 +32,12 @@ type launchStepCmd struct {
 	Await    stepAwaitCmd    `cmd:""`
 	Reach    stepReachCmd    `cmd:""`
 	Build    stepBuildCmd    `cmd:""`
+
+	Scripts     stepScriptsCmd     `cmd:""`
+	ScriptFiles stepScriptFilesCmd `cmd:""`
+	Written     stepWrittenCmd     `cmd:""`
+	Link        stepLinkCmd        `cmd:""`
+	Parameters  stepParametersCmd  `cmd:""`
 }
 
 type stepInstallCmd struct {
@@ -99,12 +105,15 @@ type stepResultsCmd struct {
 	Private bool
 	Wait    time.Duration
 
-	WithoutFiles bool
+	WithoutFiles, WithoutModels bool
 }
 
 // Run archives the results of a process.
 func (c *stepResultsCmd) Run(ctx context.Context, term console.Terminal) error {
 	launch.AwaitRecord(ctx, c.Dir, c.Wait)
+	if c.WithoutModels {
+		return launch.WriteResultsWithoutModels(term.Out, c.ID, c.Dir)
+	}
 	if c.WithoutFiles {
 		return launch.WriteResultsWithoutFiles(term.Out, c.ID, c.Dir)
 	}

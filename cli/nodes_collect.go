@@ -36,6 +36,8 @@ type nodesCollectCmd struct {
 	Dir string `arg:"" help:"The folder into which scripts/cluster has fetched the results."`
 
 	shown *finding.Shown // those that need no repeating; may be nil
+	// amend completes the assembled run before it moves into Dir; it may be nil.
+	amend func(incoming string) error
 }
 
 // Run makes a run folder of the files that scripts/cluster has fetched.
@@ -65,6 +67,11 @@ func (c *nodesCollectCmd) collect(term console.Terminal) error {
 	}
 	if err != nil {
 		return c.keepFetchedFiles(incoming, err)
+	}
+	if c.amend != nil {
+		if err := c.amend(incoming); err != nil {
+			return err
+		}
 	}
 	if err := c.moveIn(incoming); err != nil {
 		return err

@@ -3,12 +3,14 @@ package cli
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"weir/cli/console"
+	"weir/config"
 	"weir/internal/json"
 )
 
@@ -87,35 +89,51 @@ func (c *runCmd) nameScript() string {
 	return strings.TrimSuffix(filepath.Base(name), filepath.Ext(name))
 }
 
-// writeConfig writes the run's config into dir, and returns its path. clients is that section, with so many clients.
-func (c *runCmd) writeConfig(dir string, count int, clients map[string]any) (string, error) {
-	folder, err := os.Getwd()
+// runSections are the parts of weir run's config that depend on where it runs.
+type runSections struct {
+	folder       string // the script's working folder; empty for the current one
+	count        int
+	clients      map[string]any // that section, without count
+	isCompressed bool
+}
+
+// writeConfig writes the run's config into dir, and returns its path.
+func (c *runCmd) writeConfig(dir string, s runSections) (string, error) {
+	folder, err := filepath.Abs(s.folder)
 	if err != nil {
 		return "", err
 	}
-	clients["count"] = count
-	var text strings.Builder
-	for _, section := range []struct {
-		key   string
-		value any
-	}{
-		{"name", c.nameScript()},
-		{"problem", map[string]any{"kind": "program", "command": c.Command, "folder": folder, "prepared": true}},
-		{"clients", clients},
-	} {
-		value, err := json.Marshal(section.value)
-		if err != nil {
-			return "", err
-		}
-		fmt.Fprintf(&text, "%s: %s\n", section.key, value)
+	s.clients["count"] = s.count
+	sections := map[string]any{
+		"name":    c.nameScript(),
+		"problem": map[string]any{"kind": "program", "command": c.Command, "folder": folder, "prepared": true, "exit_timeout": "0s"},
+		"clients": s.clients,
 	}
-	if count > 1 { // one machine needs no compression, and then ends with the weights of the script alone
-		methods, err := readMethodSections("shared-data.yaml")
+	if s.count > 1 { // one machine ends with the weights of the script alone; shared-data.yaml explains these methods
+		sections["aggregate"] = map[string]any{"kind": "fedavg", "memory": "none", "weights": "steps"}
+		sections["outer"] = map[string]any{"kind": "pooled"}
+	}
+	if s.count > 1 && (s.isCompressed || c.setsCompression()) {
+		sections["compress"] = twoBitCompression
+	}
+	var text strings.Builder
+	for _, key := range slices.Sorted(maps.Keys(sections)) {
+		value, err := json.Marshal(sections[key])
 		if err != nil {
 			return "", err
 		}
-		text.WriteString(methods)
+		fmt.Fprintf(&text, "%s: %s\n", key, value)
 	}
 	path := filepath.Join(dir, "run.yaml")
 	return path, os.WriteFile(path, []byte(text.String()), 0o666)
+}
+
+// loadConfig writes and loads the run's config, with the user's settings.
+func (c *runCmd) loadConfig(dir string, s runSections) (string, config.Config, error) {
+	path, err := c.writeConfig(dir, s)
+	if err != nil {
+		return "", config.Config{}, err
+	}
+	cfg, err := config.Load(path, c.Set)
+	return path, cfg, err
 }

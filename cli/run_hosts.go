@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 	"weir/cli/console"
 	"weir/cli/internal/alone"
+	"weir/cli/internal/delivery"
 	"weir/cli/internal/display"
 	"weir/cli/internal/launch"
 	"weir/cli/internal/runfolder"
@@ -41,7 +43,7 @@ func (r hostedRun) run(ctx context.Context) error {
 	}
 	arg, silent := launchArg{dir}, console.Terminal{Out: io.Discard, Err: r.term.Err}
 	if err := (&launchStartCmd{launchArg: arg}).Run(ctx, silent); err != nil {
-		return errors.Join(err, removeUnstartedLaunch(dir))
+		return errors.Join(err, r.removeUnstartedLaunch(ctx, dir))
 	}
 	l, err := launch.Open(dir)
 	if err != nil {
@@ -58,17 +60,39 @@ func (r hostedRun) run(ctx context.Context) error {
 		fmt.Fprintln(r.term.Err, "weir: --compare needs a run that finishes within this command, so it is left out")
 	}
 	if err != nil {
+		if ctx.Err() == nil {
+			r.nameKeptFolders(arg)
+		}
 		return err
 	}
 	if r.Compare {
-		err = arg.withBackend(r.term, func(l *launch.Launch, b launch.Backend) error {
+		err = arg.withScriptBackend(r.term, func(l *launch.Launch, b launch.ScriptBackend) error {
 			return r.printComparison(ctx, l, b, out, time.Since(began))
 		})
 	}
-	if deleteErr := (&launchDeleteCmd{launchArg: arg}).Run(ctx, silent); deleteErr != nil {
-		fmt.Fprintf(r.term.Err, "weir: the machines keep their files of this run: %s --force removes them\n", l.FormatCommand("delete"))
+	if script, _ := delivery.Read(out); !script.IsWhole() || (&launchDeleteCmd{launchArg: arg}).Run(ctx, silent) != nil {
+		r.nameKeptFolders(arg)
 	}
 	return err
+}
+
+// nameKeptFolders says where the machines have their files of a run whose result is in doubt.
+func (r hostedRun) nameKeptFolders(arg launchArg) {
+	_ = arg.withScriptBackend(r.term, func(l *launch.Launch, b launch.ScriptBackend) error { // the user may have deleted the launch
+		fmt.Fprintf(r.term.Err, "weir: the machines keep their files of this run: %s --force removes them\n  %s\n",
+			l.FormatCommand("delete"), strings.Join(b.ListFolders(), "\n  "))
+		return nil
+	})
+}
+
+func (a launchArg) withScriptBackend(term console.Terminal, use func(*launch.Launch, launch.ScriptBackend) error) error {
+	return a.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
+		machines, isOverSSH := b.(launch.ScriptBackend)
+		if !isOverSSH {
+			return console.Usagef("%s is no launch over ssh", l.Dir)
+		}
+		return use(l, machines)
+	})
 }
 
 // createLaunch returns the folders of the launch and of its results.
@@ -85,12 +109,44 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 		return "", "", err
 	}
 	count := launch.CountSlots(machines)
-	clients := map[string]any{"maximum": count + maxAddedMachines, "concurrency": 0}
-	if ssh.Config, err = r.writeConfig(r.scratch, count, clients); err != nil {
-		return "", "", err
+	sections := runSections{count: count, clients: map[string]any{"maximum": count + maxAddedMachines, "concurrency": 0}}
+	write := func(notes io.Writer) (err error) {
+		if ssh.Config, err = r.writeConfig(r.scratch, sections); err != nil {
+			return err
+		}
+		return ssh.writeLaunch(console.Terminal{Out: io.Discard, Err: notes}, machines)
 	}
 	dir, out = filepath.Join(launch.DefaultParent, name), cmp.Or(r.Out, filepath.Join(runfolder.DefaultParent, name))
-	return dir, out, ssh.writeLaunch(console.Terminal{Out: io.Discard, Err: r.term.Err}, machines)
+	var notes bytes.Buffer // they describe the config, which the measurement may change
+	if err = write(&notes); err == nil && count > 1 && !r.setsCompression() {
+		if sections.isCompressed = r.chooseCompression(ctx, dir, sections); sections.isCompressed {
+			return dir, out, write(r.term.Err)
+		}
+	}
+	_, _ = notes.WriteTo(r.term.Err) // as all that goes to the terminal
+	return dir, out, err
+}
+
+// chooseCompression measures the links, and on slow ones the model too. After an error the start fails, and says why.
+func (r hostedRun) chooseCompression(ctx context.Context, dir string, sections runSections) (isCompressed bool) {
+	sections.isCompressed = true
+	_, cfg, err := r.loadConfig(r.scratch, sections)
+	if err != nil {
+		return false
+	}
+	_ = launchArg{dir}.withScriptBackend(r.term, func(l *launch.Launch, b launch.ScriptBackend) (err error) {
+		var choice compressionChoice
+		if choice.bytesPerSecond, err = b.MeasureLinks(ctx); err != nil || !choice.isLinkSlow(cfg) {
+			return err
+		}
+		fmt.Fprintf(r.term.Err, "measuring the script's model on %s, to see whether compression saves time\n", l.Machines[0].Destination)
+		choice.parameters, _ = b.CountParameters(ctx) // the run shows an error of the script
+		if isCompressed = choice.savesTime(cfg); isCompressed {
+			fmt.Fprintln(r.term.Err, choice.explain())
+		}
+		return nil
+	})
+	return isCompressed
 }
 
 // chooseName returns SCRIPT-N, with a number that neither a run nor a launch has.
@@ -107,37 +163,42 @@ func (r hostedRun) chooseName() (string, error) {
 	}
 }
 
-// removeUnstartedLaunch removes the folder of a launch that has left nothing on its machines.
-func removeUnstartedLaunch(dir string) error {
-	if l, err := launch.Open(dir); err != nil || l.HasSubmission() {
-		return nil //nolint:nilerr // the folder stays
-	}
-	return os.RemoveAll(dir)
+// removeUnstartedLaunch removes a launch that has left at most weir itself on its machines.
+func (r hostedRun) removeUnstartedLaunch(ctx context.Context, dir string) error {
+	return launchArg{dir}.withScriptBackend(r.term, func(l *launch.Launch, b launch.ScriptBackend) error {
+		if l.HasSubmission() {
+			return nil
+		}
+		_ = b.RemoveUnstarted(context.WithoutCancel(ctx)) // the start has named a machine that does not answer
+		return os.RemoveAll(dir)
+	})
 }
 
 // printComparison runs the script alone on the fastest machine, and prints both results.
-func (r hostedRun) printComparison(ctx context.Context, l *launch.Launch, b launch.Backend, out string, took time.Duration) error {
+func (r hostedRun) printComparison(ctx context.Context, l *launch.Launch, b launch.ScriptBackend, out string, took time.Duration) error {
 	loaded, err := record.Open(out)
 	if err != nil {
 		return err
 	}
-	runner, canRun := b.(launch.AloneRunner)
 	fastest, isKnown := alone.FindFastest(loaded)
 	i := slices.IndexFunc(l.Plan.Workers, func(w config.Worker) bool { return w.Clients.Has(uint32(fastest.Client)) })
-	if !canRun || !isKnown || i < 0 {
+	if !isKnown || i < 0 {
 		return errors.New("--compare: the run has measured no machine that is still there")
 	}
 	worker := l.Plan.Workers[i].ID
-	machine := runner.NameMachine(worker)
+	machine := b.NameMachine(worker)
 	fmt.Fprintf(r.term.Err, "running the script alone on %s, the fastest machine\n", machine)
-	baseline, err := alone.Run(out, loaded.Summary.Seed, func(env []string, resultFile string, output io.Writer) ([]byte, error) {
-		return runner.RunAlone(ctx, worker, launch.AloneCommand{Words: r.Command, Env: env, ResultFile: resultFile}, output)
+	baseline, err := alone.Run(out, loaded.Summary.Seed, func(env []string, resultFile string, output io.Writer) ([]byte, map[string]int64, error) {
+		return b.RunAlone(ctx, worker, launch.AloneCommand{Words: r.Command, Env: env, ResultFile: resultFile}, output)
 	})
 	if err != nil {
 		return err
 	}
 	baseline.Name = "alone on " + machine
-	run := alone.NewOutcome(loaded, words.Count(loaded.Summary.Clients, "machine"), launch.FindScriptLog(out))
+	script, _ := delivery.Read(out)
+	run := alone.NewOutcome(loaded, words.Count(loaded.Summary.Clients, "machine"), launch.FindScriptLog(out), script.ScriptResult)
+	run.TrainingSeconds += script.ValidationSeconds // the run's clock stops at the last version
+	run.Written = launch.ListDeliveredFiles(out, script)
 	run.TotalSeconds = took.Seconds()
 	if finding.Set(loaded.Summary.ListFindings()).Has(finding.AbsentSites) {
 		run.Name += ", not all throughout"

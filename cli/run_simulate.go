@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,9 +16,11 @@ import (
 
 	"weir/cli/console"
 	"weir/cli/internal/alone"
+	"weir/cli/internal/display"
 	"weir/cli/internal/runfolder"
 	"weir/config"
 	"weir/internal/words"
+	"weir/problem"
 	"weir/record"
 	"weir/simulate"
 )
@@ -36,89 +39,164 @@ func (r simulatedRun) run(ctx context.Context) error {
 	if slices.ContainsFunc(r.Simulate, func(t float64) bool { return !(t >= 0.001 && t <= 1000) }) {
 		return console.Usagef("--simulate: each time must be between 0.001 and 1000, as in 1,1,2,4")
 	}
-	if _, _, err := r.loadConfig(r.Simulate, time.Second); err != nil { // before the measurement, which takes a while
+	sections := r.describeMachines(r.Simulate, time.Second)
+	sections.isCompressed = true
+	_, compressed, err := r.loadConfig(r.scratch, sections)
+	if err != nil { // before the measurement, which takes a while
 		return err
 	}
-	step, err := r.measureStep(ctx)
+	step, model, err := r.measureStep(ctx)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(r.term.Err, "a step takes %s ms here\n", console.FormatNumber(step.Seconds()*1000))
-	path, cfg, err := r.loadConfig(r.Simulate, step)
+	sections = r.describeMachines(r.Simulate, step)
+	sections.isCompressed = r.chooseCompression(compressed, step, model)
+	var baseline alone.Outcome
+	listWritten := func() map[string]int64 { return nil }
+	if r.Compare {
+		// What the run would refuse at its start must not wait for the script alone.
+		if _, err := r.tryFirstRounds(ctx, sections, simulate.Options{}); err != nil {
+			return err
+		}
+		if baseline, listWritten, err = r.runAlone(ctx, compressed.Seed); err != nil {
+			return err
+		}
+	}
+	path, cfg, err := r.loadConfig(r.scratch, sections)
+	out := r.Out
+	if err == nil && out == "" {
+		out, err = runfolder.NextRunFolder(runfolder.DefaultParent, cfg.Name)
+	}
 	if err != nil {
 		return err
-	}
-	out := r.Out
-	if out == "" {
-		if out, err = runfolder.NextRunFolder(runfolder.DefaultParent, cfg.Name); err != nil {
-			return err
-		}
-	}
-	// The script writes its files into this folder in both cases, and those of the run should remain.
-	baseline := alone.Outcome{}
-	if r.Compare {
-		fmt.Fprintln(r.term.Err, "running the script alone")
-		if baseline, err = alone.Run(r.scratch, cfg.Seed, r.newLocalRunner(ctx)); err != nil {
-			return err
-		}
 	}
 	if err := (&simCmd{Config: path, Set: r.Set, Out: out, showsOneScript: true}).Run(ctx, r.term); err != nil {
 		return err
 	}
-	return r.printComparison(out, step, baseline)
+	return r.printComparison(out, step, baseline, listWritten())
 }
 
-// loadConfig writes and loads the config for machines whose steps take the given multiples of a time.
-func (r simulatedRun) loadConfig(times []float64, step time.Duration) (string, config.Config, error) {
+// describeMachines returns the sections for machines whose steps take the given multiples of a time.
+func (r simulatedRun) describeMachines(times []float64, step time.Duration) runSections {
 	round := step * config.PreparedRoundSteps
 	clients := map[string]any{"speed": map[string]any{"kind": "listed", "unit": round.String(), "times": times}}
 	if r.Bandwidth != "" {
 		clients["link"] = map[string]string{"up": r.Bandwidth, "down": r.Bandwidth}
 	}
-	path, err := r.writeConfig(r.scratch, len(times), clients)
-	if err != nil {
-		return "", config.Config{}, err
-	}
-	cfg, err := config.Load(path, r.Set)
-	return path, cfg, err
+	return runSections{count: len(times), clients: clients}
 }
 
-// measureStep runs the script for its first rounds, with this machine to itself. It then interrupts the script, so
-// that the code after its loop does not run.
-func (r simulatedRun) measureStep(ctx context.Context) (time.Duration, error) {
+// chooseCompression reports whether the compression of cfg saves time on its links.
+func (r simulatedRun) chooseCompression(cfg config.Config, step time.Duration, model *problem.Description) bool {
+	up, down := float64(cfg.Clients.Link.Up)/8, float64(cfg.Clients.Link.Down)/8
+	roundSteps := math.Sqrt(float64(model.Timeline.Steps) / float64(len(r.Simulate))) // see docs/one-script.md#how-it-works
+	choice := compressionChoice{min(cmp.Or(up, down), cmp.Or(down, up)), model.Dim, time.Duration(roundSteps * slices.Min(r.Simulate) * float64(step))}
+	if len(r.Simulate) == 1 || r.setsCompression() || !choice.savesTime(cfg) {
+		return false
+	}
+	fmt.Fprintln(r.term.Err, choice.explain())
+	return true
+}
+
+// measureStep runs the script for its first rounds, with this machine to itself.
+func (r simulatedRun) measureStep(ctx context.Context) (step time.Duration, model *problem.Description, err error) {
 	fmt.Fprintln(r.term.Err, "measuring the script's step")
 	command := *r.runCmd
 	command.Set, r.runCmd = nil, &command // the user's settings are for all machines
-	_, cfg, err := r.loadConfig([]float64{1}, time.Second)
-	if err != nil {
-		return 0, err
-	}
-	folder, err := runfolder.Create(filepath.Join(r.scratch, "measured"), "", "")
-	if err != nil {
-		return 0, err
-	}
-	j, err := runfolder.Begin(cfg, folder)
-	if err != nil {
-		return 0, err
-	}
-	measuring, interrupt := context.WithCancel(ctx)
-	defer interrupt()
-	loaded, _, err := j.Simulate(measuring, simulate.Options{
-		Progress: func(at simulate.Progress) {
-			if at.Row.Version >= measuredVersions {
-				interrupt()
-			}
-		},
-		Warn: func(err error) { fmt.Fprintf(r.term.Err, "weir: %v\n", err) },
+	loaded, err := r.tryFirstRounds(ctx, r.describeMachines([]float64{1}, time.Second), simulate.Options{
+		Opened: func(d *problem.Description) { model = d },
+		Warn:   func(err error) { fmt.Fprintf(r.term.Err, "weir: %v\n", err) },
 	})
-	if loaded == nil || ctx.Err() != nil {
-		return 0, cmp.Or(ctx.Err(), withoutScratchPaths(err, r.scratch))
+	if err != nil {
+		return 0, nil, err
 	}
 	fastest, isKnown := alone.FindFastest(loaded)
 	if !isKnown {
-		return 0, cmp.Or(err, errors.New("the script has taken no step"))
+		return 0, nil, errors.New("the script has taken no step")
 	}
-	return max(time.Microsecond, time.Duration(fastest.StepSeconds*float64(time.Second))), nil
+	return max(time.Microsecond, time.Duration(fastest.StepSeconds*float64(time.Second))), model, nil
+}
+
+// withOwnFolder calls use with a copy of the current folder. The copy is beside the results, since the system's temporary
+// folder may be too small for checkpoints.
+func (r simulatedRun) withOwnFolder(use func(*alone.Folder) error) error {
+	current, err := os.Getwd()
+	if err != nil {
+		return err
+	}
+	parent := filepath.Dir(filepath.Clean(cmp.Or(r.Out, filepath.Join(runfolder.DefaultParent, "run"))))
+	if !runfolder.PathExists(parent, "") {
+		parent = current
+	}
+	folder, err := alone.NewFolder(current, parent)
+	if err != nil {
+		if folder, err = alone.NewFolder(current, r.scratch); err != nil {
+			return fmt.Errorf("copying the current folder for a trial of the script: %w", err)
+		}
+	}
+	defer folder.Remove() //nolint:errcheck // what is left only takes space
+	linked := folder.ListLinked()
+	err = use(folder)
+	if changed := alone.ListNames(folder.ListLinked().FindWritten(linked)); len(changed) > 0 {
+		fmt.Fprintf(r.term.Err, "weir: warning: a trial of the script has changed what was too large to copy for it, and the run will see that: %s\n",
+			display.ReplaceUnprintable(words.ShortList(changed)))
+	}
+	return err
+}
+
+// tryFirstRounds simulates the first rounds in a folder of their own. It then interrupts the scripts, so that the code
+// after their loops does not run.
+func (r simulatedRun) tryFirstRounds(ctx context.Context, sections runSections, opt simulate.Options) (loaded *record.Loaded, err error) {
+	err = r.withOwnFolder(func(own *alone.Folder) error {
+		sections.folder = own.Dir
+		_, cfg, err := r.loadConfig(r.scratch, sections)
+		if err != nil {
+			return err
+		}
+		folder, err := runfolder.Create("", r.scratch, "trial")
+		if err != nil {
+			return err
+		}
+		j, err := runfolder.Begin(cfg, folder)
+		if err != nil {
+			return err
+		}
+		trying, interrupt := context.WithCancel(ctx)
+		defer interrupt()
+		opt.Progress = func(at simulate.Progress) {
+			if at.Row.Version >= measuredVersions {
+				interrupt()
+			}
+		}
+		if loaded, _, err = j.Simulate(trying, opt); loaded == nil || ctx.Err() != nil {
+			return cmp.Or(ctx.Err(), withoutScratchPaths(errors.New(own.RestorePaths(fmt.Sprint(err))), r.scratch))
+		}
+		return nil
+	})
+	return loaded, err
+}
+
+// runAlone runs the script alone, in a folder of its own. listWritten returns what has been written into the current folder since.
+func (r simulatedRun) runAlone(ctx context.Context, seed uint64) (o alone.Outcome, listWritten func() map[string]int64, err error) {
+	fmt.Fprintln(r.term.Err, "running the script alone")
+	err = r.withOwnFolder(func(own *alone.Folder) error {
+		o, err = alone.Run(r.scratch, seed, func(env []string, resultFile string, output io.Writer) ([]byte, map[string]int64, error) {
+			path, before := filepath.Join(r.scratch, "alone.json"), own.List(own.Dir)
+			script := exec.CommandContext(ctx, r.Command[0], r.Command[1:]...)
+			script.Dir, script.Stdout, script.Stderr = own.Dir, output, output
+			script.Env = slices.Concat(env, script.Environ(), []string{resultFile + "=" + path})
+			if err := script.Run(); err != nil {
+				return nil, nil, err
+			}
+			result, err := os.ReadFile(path)
+			return result, own.List(own.Dir).FindWritten(before), err
+		})
+		before := own.List(".")
+		listWritten = func() map[string]int64 { return own.List(".").FindWritten(before) }
+		return err
+	})
+	return o, listWritten, err
 }
 
 // withoutScratchPaths cuts each line of an error before the first clause that names a folder which is about to be deleted.
@@ -135,8 +213,8 @@ func withoutScratchPaths(err error, scratch string) error {
 	return errors.New(strings.Join(lines, "\n"))
 }
 
-// printComparison prints the simulated time beside that of the fastest machine alone, whose metrics are known with --compare.
-func (r simulatedRun) printComparison(out string, step time.Duration, baseline alone.Outcome) error {
+// printComparison prints the simulated time beside that of the fastest machine alone, whose own steps and metrics are known with --compare.
+func (r simulatedRun) printComparison(out string, step time.Duration, baseline alone.Outcome, written map[string]int64) error {
 	if err := baseline.CopyLog(out); err != nil {
 		return err
 	}
@@ -144,24 +222,22 @@ func (r simulatedRun) printComparison(out string, step time.Duration, baseline a
 	if err != nil {
 		return err
 	}
-	fastest, validation := slices.Min(r.Simulate), alone.EstimateValidation(loaded)
-	run := alone.NewOutcome(loaded, words.Count(len(r.Simulate), "simulated machine"), filepath.Join(out, "trainers", "0.log"))
-	run.TrainingSeconds += fastest * validation
-	baseline.Name, baseline.TotalSeconds = "the fastest alone", 0
-	baseline.TrainingSeconds = fastest * (float64(loaded.Summary.Steps)*step.Seconds() + validation)
-	lines := append(alone.Compare(loaded, baseline, run), "Both times are simulated for the run's steps and validations. They leave out the start and the setup.")
-	_, err = io.WriteString(r.term.Out, strings.Join(lines, "\n")+"\n")
-	return err
-}
-
-func (r simulatedRun) newLocalRunner(ctx context.Context) alone.Runner {
-	return func(env []string, resultFile string, output io.Writer) ([]byte, error) {
-		path := filepath.Join(r.scratch, "alone.json")
-		script := exec.CommandContext(ctx, r.Command[0], r.Command[1:]...)
-		script.Env, script.Stdout, script.Stderr = slices.Concat(env, os.Environ(), []string{resultFile + "=" + path}), output, output
-		if err := script.Run(); err != nil {
-			return nil, err
-		}
-		return os.ReadFile(path)
+	script, fastest := chooseSimulatedScript(out), slices.Min(r.Simulate)
+	log := filepath.Join(out, "trainers", fmt.Sprint(script.Client, ".log"))
+	run := alone.NewOutcome(loaded, words.Count(len(r.Simulate), "simulated machine"), log, script.ScriptResult)
+	validation := alone.SumValidations(loaded, script.Client) + script.ValidationSeconds
+	run.TrainingSeconds, run.Written = run.TrainingSeconds+fastest*validation, written
+	note := "Both times are simulated for each side's steps and validations. They leave out the start and the setup."
+	switch steps := baseline.CountSteps(loaded); {
+	case !r.Compare:
+		baseline.TrainingSeconds = float64(loaded.Summary.Steps)*step.Seconds() + validation
+		note = "Both times are simulated for the run's steps and validations. They leave out the start and the setup."
+	case steps > 0: // on the run's clock, since the script alone has more threads than a simulated machine
+		baseline.TrainingSeconds = steps*step.Seconds() + validation*steps/float64(max(1, loaded.Summary.Steps))
+	default:
+		note = "The time alone is measured, and the run's is simulated. Both leave out the start and the setup."
 	}
+	baseline.Name, baseline.TotalSeconds, baseline.TrainingSeconds = "the fastest alone", 0, fastest*baseline.TrainingSeconds
+	_, err = io.WriteString(r.term.Out, strings.Join(append(alone.Compare(loaded, baseline, run), note), "\n")+"\n")
+	return err
 }

@@ -86,6 +86,14 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 	if loaded == nil {
 		return err
 	}
+	var scriptErr error
+	if err == nil && j.Config.Problem.IsPrepared() {
+		script := chooseSimulatedScript(j.Dir)
+		if loaded, err = addDoubt(loaded, script); err != nil {
+			return err
+		}
+		scriptErr = script.CheckStatus(j.Dir)
+	}
 	if c.Resume != "" { // the stored config already includes the overrides
 		j.RerunCommand = display.FormatCommand("sim", filepath.Join(j.Dir, "config.yaml"), nil)
 	}
@@ -99,6 +107,9 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 	case err != nil:
 		fmt.Fprintf(term.Err, "weir: %v; its record is in %s\n", err, j.Dir)
 		return errAlreadyReported
+	}
+	if scriptErr != nil {
+		return scriptErr
 	}
 	return flower.RunPostTraining(ctx, term, j.FlowerServer, j.Config, j.Dir)
 }

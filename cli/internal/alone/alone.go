@@ -17,6 +17,7 @@ import (
 	"weir/internal/json"
 	"weir/problem"
 	"weir/record"
+	"weir/trainer"
 )
 
 // LogFile is the output of the script alone, in the run's folder.
@@ -28,11 +29,17 @@ type Outcome struct {
 	TotalSeconds    float64 // from the command to its results; 0 if that was not measured
 	TrainingSeconds float64
 	Evaluations     []map[string]float64
-	log             string // the path of the script's output; empty if the script has not run
+	Final           map[string]float64 // what the script has measured after its training
+	Written         map[string]int64   // the sizes of the files that it has written into its folder; nil if unknown
+
+	position, optimizerSteps float64 // of the script alone: see PROTOCOL.md
+	rates                    []rateInterval
+	log                      string // the path of the script's output; empty if the script has not run
 }
 
 // Runner runs a script with the given variables, and returns the file whose path it has put into the variable resultFile.
-type Runner func(env []string, resultFile string, output io.Writer) ([]byte, error)
+// It also returns Outcome.Written.
+type Runner func(env []string, resultFile string, output io.Writer) ([]byte, map[string]int64, error)
 
 // Run runs a script alone, with its log in dir. It has the run's seed, so that it splits its data alike.
 func Run(dir string, seed uint64, run Runner) (Outcome, error) {
@@ -42,11 +49,15 @@ func Run(dir string, seed uint64, run Runner) (Outcome, error) {
 		return o, err
 	}
 	began := time.Now()
-	text, err := run([]string{fmt.Sprint("WEIR_SHARED_SEED=", seed), "PYTHONHASHSEED=0", "PYTHONUNBUFFERED=1"}, "WEIR_ALONE_FILE", output)
+	text, written, err := run([]string{fmt.Sprint("WEIR_SHARED_SEED=", seed), "PYTHONHASHSEED=0", "PYTHONUNBUFFERED=1"}, "WEIR_ALONE_FILE", output)
 	o.TotalSeconds = time.Since(began).Seconds()
 	var result struct {
 		Seconds     float64              `json:"seconds"`
 		Evaluations []map[string]float64 `json:"evaluations"`
+		Final       map[string]float64   `json:"final"`
+		Position    float64              `json:"position"`
+		Steps       float64              `json:"steps"`
+		Rates       []rateInterval       `json:"rates"`
 	}
 	if err = errors.Join(err, output.Close()); err == nil {
 		err = json.Unmarshal(text, &result)
@@ -55,8 +66,19 @@ func Run(dir string, seed uint64, run Runner) (Outcome, error) {
 		lines := strings.Join(readLastLines(o.log, shownErrorLines), "\n  ")
 		return o, fmt.Errorf("the script alone has failed: %w. Its last lines:\n  %s", err, lines)
 	}
-	o.TrainingSeconds, o.Evaluations = result.Seconds, result.Evaluations
+	o.TrainingSeconds, o.Evaluations, o.Final, o.Written = result.Seconds, result.Evaluations, result.Final, written
+	o.position, o.optimizerSteps, o.rates = result.Position, result.Steps, result.Rates
 	return o, nil
+}
+
+// CountSteps returns how far the script alone has come, in the steps of a run's timeline. It is 0 if the script has not said.
+func (o Outcome) CountSteps(l *record.Loaded) float64 {
+	for _, u := range l.Updates {
+		if batches, isReported := readMetric(u, problem.BatchesPerStepMetric); isReported && batches > 0 {
+			return o.position / batches
+		}
+	}
+	return o.position
 }
 
 // CopyLog copies the script's output into a run's folder, if the script has run.
@@ -71,15 +93,17 @@ func (o Outcome) CopyLog(dir string) error {
 	return os.WriteFile(filepath.Join(dir, LogFile), text, 0o666)
 }
 
-// NewOutcome returns the outcome of a run, without its total time. log is the output of one of its scripts.
-func NewOutcome(l *record.Loaded, name, log string) Outcome {
-	o := Outcome{Name: name, TrainingSeconds: l.Summary.VirtualSeconds, log: log}
+// NewOutcome returns the outcome of a run, without its total time. log and result are those of the delivered script.
+func NewOutcome(l *record.Loaded, name, log string, result trainer.ScriptResult) Outcome {
+	o := Outcome{Name: name, TrainingSeconds: l.Summary.VirtualSeconds, Final: result.Final, log: log}
 	for _, row := range l.Evaluated {
 		metrics := map[string]float64{}
 		for _, m := range row.Metrics {
 			metrics[m.Name] = m.Value
 		}
-		o.Evaluations = append(o.Evaluations, metrics)
+		if len(metrics) > 0 { // a boundary may have only a checkpoint
+			o.Evaluations = append(o.Evaluations, metrics)
+		}
 	}
 	return o
 }
@@ -109,16 +133,14 @@ func FindFastest(l *record.Loaded) (fastest Machine, isKnown bool) {
 	return fastest, isKnown
 }
 
-// EstimateValidation returns the seconds that client 0 has spent at all boundaries. The last one, which no round
-// reports, counts like the others.
-func EstimateValidation(l *record.Loaded) (seconds float64) {
-	count := 0.0
+// SumValidations returns the seconds that a client has spent at all boundaries but the last, which no round reports.
+func SumValidations(l *record.Loaded, client int) (seconds float64) {
 	for _, u := range l.Updates {
-		if took, isReported := readMetric(u, problem.ValidationSecondsMetric); isReported && u.Client == 0 {
-			seconds, count = seconds+took, count+1
+		if took, isReported := readMetric(u, problem.ValidationSecondsMetric); isReported && u.Client == client {
+			seconds += took
 		}
 	}
-	return seconds / max(1, count) * (count + 1)
+	return seconds
 }
 
 func readMetric(u record.UpdateRow, name string) (float64, bool) {

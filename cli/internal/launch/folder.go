@@ -113,6 +113,8 @@ type Launch struct {
 	UpdateDigest string `json:",omitempty"`
 	// IsUploaded says that the project is too large for manifests, so pods wait for a command to send it.
 	IsUploaded bool `json:",omitzero"`
+	// RecordsExits is false up to release 0.8.0, whose workers do not note how a prepared script has exited.
+	RecordsExits bool `json:",omitzero"`
 
 	shown *finding.Shown
 }
@@ -149,6 +151,7 @@ func ConvertName(run string) (string, error) {
 func Create(dir string, s Spec, p Plan, project Project, write func(*Launch, Project) error) (*Launch, error) {
 	s.Project, s.Source = project.digest, project.source
 	l := &Launch{Dir: dir, Format: SpecFormat, Spec: s, Plan: p, MaxWorkers: len(p.Workers)}
+	l.RecordsExits = s.HasClientPerSlot()
 	l.Trainer, l.StartModel, l.ConfigFile = project.trainer, project.startModel, project.configFile
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 { // a folder that cannot be read cannot be written either
 		old, err := Open(dir)

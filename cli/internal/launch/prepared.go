@@ -2,26 +2,16 @@ package launch
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
+	"strings"
 
 	"weir/config"
+	"weir/internal/finding"
 )
 
 // The clients of a script that calls weir.prepare have no data of their own. So each slot of a machine is one client,
 // which comes and goes with its machine. All scripts write the same files, of which a launch delivers one copy.
-
-// OutputFolder has the files that a prepared script has written, in a fetched run.
-const OutputFolder = "output"
-
-// scriptResultFile is in the folder of a client whose script has come to the end of its training.
-const scriptResultFile = "weir-script.json"
 
 // CountSlots returns the number of clients that a prepared script has on the machines.
 func CountSlots(machines []Machine) (count int) {
@@ -45,81 +35,13 @@ func (p Plan) AssignSlots(machines []Machine, names []string) (workers []config.
 	return workers
 }
 
-// Delivery names the script whose files a launch delivers.
-type Delivery struct {
-	Worker string
-	Client int
-	// IsComplete says that the script has seen every validation, and has kept what it knew of them.
-	IsComplete bool
-}
+// LimitedBuffer keeps the beginning of what another machine prints.
+type LimitedBuffer []byte
 
-var scriptResultPattern = regexp.MustCompile(`(?m)^trainers/(\d+)\.files/.*"complete": (true|false)`)
-
-// ChooseDelivery returns the first script that is complete, or else the first that has ended.
-func (l *Launch) ChooseDelivery(ctx context.Context, b Backend) (chosen Delivery, isFound bool) {
-	for _, w := range l.Plan.Workers {
-		var out limitedBuffer
-		const script = "grep -H complete trainers/*.files/" + scriptResultFile + " 2>/dev/null; true"
-		_ = b.RunInWorkerFolder(ctx, w.ID, &out, script) // another may answer
-		for _, found := range scriptResultPattern.FindAllStringSubmatch(string(out), -1) {
-			client, _ := strconv.Atoi(found[1]) // an overflow names no client
-			d := Delivery{w.ID, client, found[2] == "true"}
-			if d.IsComplete {
-				return d, true
-			} else if !isFound {
-				chosen, isFound = d, true
-			}
-		}
-	}
-	return chosen, isFound
-}
-
-// limitedBuffer keeps the beginning of what another machine prints.
-type limitedBuffer []byte
-
-func (b *limitedBuffer) Write(p []byte) (int, error) {
+func (b *LimitedBuffer) Write(p []byte) (int, error) {
 	const maxBytes = 1 << 20
 	*b = append(*b, p[:min(len(p), maxBytes-len(*b))]...)
 	return len(p), nil
-}
-
-// GatherOutput moves the script's fetched files into OutputFolder: those of its working folder, and its checkpoints.
-func (d Delivery) GatherOutput(dir string) error {
-	from, to := filepath.Join(dir, savedFilesFolder, d.Worker), filepath.Join(dir, OutputFolder)
-	trainers := filepath.Join(from, "trainers")
-	own := filepath.Join(trainers, fmt.Sprint(d.Client, ".files"))
-	result := filepath.Join(own, scriptResultFile)
-	if err := errors.Join(os.RemoveAll(result), mergeFolder(own, to, ""), mergeFolder(from, to, "trainers")); err != nil {
-		return err
-	}
-	log := filepath.Join(trainers, fmt.Sprint(d.Client, ".log"))
-	if _, missing := os.Stat(log); missing != nil {
-		return nil //nolint:nilerr // a script may print nothing
-	}
-	return os.Link(log, FindScriptLog(dir))
-}
-
-// FindScriptLog returns the path of what the delivered script has printed, in a fetched run.
-func FindScriptLog(dir string) string { return filepath.Join(dir, "script.log") }
-
-// mergeFolder moves the entries of a folder into another, except one. An entry whose name is taken stays where it is.
-func mergeFolder(from, to, except string) error {
-	entries, _ := os.ReadDir(from) // a script may have written nothing
-	for _, e := range entries {
-		source, target := filepath.Join(from, e.Name()), filepath.Join(to, e.Name())
-		var err error
-		switch info, missing := os.Lstat(target); {
-		case e.Name() == except:
-		case missing != nil:
-			err = errors.Join(os.MkdirAll(to, 0o777), os.Rename(source, target))
-		case info.IsDir() && e.IsDir():
-			err = mergeFolder(source, target, "")
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // AloneCommand is a script that runs without weir.
@@ -128,9 +50,39 @@ type AloneCommand struct {
 	ResultFile string // the variable that names the file in which the script notes its result
 }
 
-// AloneRunner is a Backend that can run a script without weir, on a worker's machine and in a fresh copy of the project.
-type AloneRunner interface {
+// ScriptBackend is a Backend whose machines have names, and a folder each.
+type ScriptBackend interface {
 	NameMachine(worker string) string
-	// RunAlone returns the script's result file.
-	RunAlone(ctx context.Context, worker string, c AloneCommand, output io.Writer) ([]byte, error)
+	// ListFolders returns the launch's folder on each machine, as scp takes it.
+	ListFolders() []string
+	// MeasureLinks returns the bytes a second from the first machine to the slowest other, or 0 if they are one machine.
+	MeasureLinks(ctx context.Context) (float64, error)
+	// CountParameters starts the script on the first machine, in a fresh copy of the project, until it has described its model.
+	CountParameters(ctx context.Context) (int, error)
+	// RemoveUnstarted removes what those two have left on the machines of a launch that has not been started.
+	RemoveUnstarted(ctx context.Context) error
+	// RunAlone runs a script without weir, on a worker's machine and in a fresh copy of the project. It returns the
+	// script's result file, and the sizes of the files that it has written.
+	RunAlone(ctx context.Context, worker string, c AloneCommand, output io.Writer) (result []byte, written map[string]int64, err error)
+}
+
+// NameHosts returns a finding about clients that see different data with the names of their machines, which the run does not know.
+func (l *Launch) NameHosts(f finding.Finding) finding.Finding {
+	if f.Kind != finding.SamplesDiffer && f.Kind != finding.MetricsDiffer || !l.HasClientPerSlot() {
+		return f
+	}
+	machines := slices.Concat(l.Machines, l.AddedMachines)
+	nameHosts := func(clients ...uint32) string {
+		var names []string
+		for i, m := range machines {
+			isHosted := func(c uint32) bool { return int(c) >= CountSlots(machines[:i]) && int(c) < CountSlots(machines[:i+1]) }
+			if slices.ContainsFunc(clients, isHosted) {
+				names = append(names, m.Destination)
+			}
+		}
+		return strings.Join(names, ", ")
+	}
+	reference, _ := f.Evidence["reference"].(float64)
+	f.Text = ""
+	return f.With(finding.Evidence{"hosts": nameHosts(f.Subject.Clients...), "reference_host": nameHosts(uint32(reference))}).WithText()
 }

@@ -24,16 +24,21 @@ import (
 // WriteResults archives the results in the folder of a node or a worker, without its raft log or
 // pending updates. With projectDir, it adds the files that the trainer has written there.
 func WriteResults(w io.Writer, id, dir, projectDir string, isPrivate bool) error {
-	return writeResults(w, id, dir, projectDir, isPrivate, ".kept/")
+	return writeResults(w, id, dir, projectDir, isPrivate, nil, ".kept/")
 }
 
 // WriteResultsWithoutFiles is WriteResults for a worker whose scripts have written the same files as another's.
 func WriteResultsWithoutFiles(w io.Writer, id, dir string) error {
-	return writeResults(w, id, dir, "", false, ".kept/", ".files/")
+	return writeResults(w, id, dir, "", false, nil, ".kept/", ".files/")
 }
 
-// writeResults leaves out the trainers' folders with the given suffixes.
-func writeResults(w io.Writer, id, dir, projectDir string, isPrivate bool, leftOut ...string) error {
+// WriteResultsWithoutModels is WriteResults for a node whose models are those of another.
+func WriteResultsWithoutModels(w io.Writer, id, dir string) error {
+	return writeResults(w, id, dir, "", true, func(name string, _ fs.FileInfo) bool { return path.Ext(name) != ".safetensors" })
+}
+
+// writeResults leaves out the trainers' folders with the given suffixes. isWanted selects among the other files, as in addTree.
+func writeResults(w io.Writer, id, dir, projectDir string, isPrivate bool, isWanted func(string, fs.FileInfo) bool, leftOut ...string) error {
 	files, folders := map[string]string{}, []string{"run", "interim", record.ExportFolder}
 	var err error
 	if !isPrivate {
@@ -47,7 +52,7 @@ func writeResults(w io.Writer, id, dir, projectDir string, isPrivate bool, leftO
 		err = errors.Join(err, addSavedFiles(files, id, projectDir, isPrivate))
 	}
 	for _, name := range folders {
-		err = errors.Join(err, addTree(files, path.Join(local.FetchedFolder, id, name), filepath.Join(dir, name), nil))
+		err = errors.Join(err, addTree(files, path.Join(local.FetchedFolder, id, name), filepath.Join(dir, name), isWanted))
 	}
 	findings := filepath.Join(dir, record.WorkerFindingsFile)
 	if _, missing := os.Stat(findings); missing == nil {

@@ -106,6 +106,7 @@ func (r *logReader) printNews(ctx context.Context, out io.Writer, s *web.Status)
 type statusPrinter struct {
 	out        io.Writer
 	name       string
+	nameHosts  func(finding.Finding) finding.Finding // may be nil
 	format     func(web.Status) string
 	attendance display.Attendance
 	findings   display.FindingNotices
@@ -115,6 +116,11 @@ type statusPrinter struct {
 }
 
 func (p *statusPrinter) printNotices(s *web.Status) {
+	for i, f := range s.Findings {
+		if p.nameHosts != nil {
+			s.Findings[i] = p.nameHosts(f)
+		}
+	}
 	for _, notice := range append(p.attendance.TakeNotices(s, time.Now()), p.findings.TakeNotices(s)...) {
 		fmt.Fprintf(p.out, "weir: %s\n", notice)
 	}
@@ -161,9 +167,9 @@ func (p *statusPrinter) observeLaunch(ctx context.Context, b Backend) (State, er
 func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, formatProgress func(web.Status) string) error {
 	notes := NotePrinter{Out: term.Err}
 	var lastAnswer time.Time
-	printer := &statusPrinter{out: term.Err, name: l.Name, format: formatProgress}
+	printer := &statusPrinter{out: term.Err, name: l.Name, nameHosts: l.NameHosts, format: formatProgress}
 	printer.findings.Shown = l.ShownFindings()
-	if machines, hasNames := b.(AloneRunner); hasNames && l.HasClientPerSlot() {
+	if machines, hasNames := b.(ScriptBackend); hasNames && l.HasClientPerSlot() {
 		printer.attendance.NameMachine = machines.NameMachine
 	}
 	logs := logReader{launch: l, copyLogs: b.CopyLogs, shown: l.ShownFindings()}

@@ -40,6 +40,7 @@ type backend struct {
 	run              launch.Runner
 	term             console.Terminal
 	lingering, stuck stopwatch
+	saving           stopwatch
 }
 
 // remoteParent holds the folders of launches in a machine's home folder.
@@ -107,33 +108,47 @@ func (s *backend) inspectLaunch(ctx context.Context) (*Hosts, inspection, error)
 	return h, h.inspectProcesses(ctx, h.Processes), ctx.Err()
 }
 
-// installProject gives a machine weir and the project, unless it has them. If the machine has this build of weir, as from the
-// same wheel, it uses that, and so may have another system than this one.
+// installProject gives a machine weir and the project, unless it has them.
 func (s *backend) installProject(ctx context.Context, machine string) error {
 	h := s.newHosts(s.layout)
 	var out strings.Builder
-	err := h.runAfterSetup(ctx, machine, &out, "umask 077; mkdir -p "+h.Dir+"; "+h.inDir(fmt.Sprintf(
-		`if grep -qs '^%s' %s/%s; then echo has-project; elif w=$(command -v weir) && [ "$("$w" launch step build)" = %s ]; then `+
-			`rm -f weir; { ln -L "$w" weir || cp "$w" weir; } && echo has-weir; fi`, s.UpdateDigest, launch.ProjectFolder, launch.UnpackedMarker,
-		words.ShellQuote(build.Version()))))
+	err := h.runRemotely(ctx, machine, nil, &out,
+		fmt.Sprintf(`if grep -qs '^%s' %s/%s/%s; then echo has-project; fi`, s.UpdateDigest, h.Dir, launch.ProjectFolder, launch.UnpackedMarker))
 	if err != nil || strings.Contains(out.String(), "has-project") {
 		return err
 	}
-	if !strings.Contains(out.String(), "has-weir") {
-		self, err := os.Executable()
-		if err == nil {
-			err = h.sendFile(ctx, machine, newFileInput(self), launch.BinaryFile, "755")
-		}
-		if err != nil {
-			return err
-		}
-		if err := h.runRemotely(ctx, machine, nil, nil, h.inDir("./weir launch step build")); err != nil {
-			return fmt.Errorf("%w\nthis machine's weir does not run there: install %s there, and put it on the PATH with --setup", err,
-				build.Version())
-		}
+	if err := s.installWeir(ctx, machine); err != nil {
+		return err
 	}
 	return h.runRemotely(ctx, machine, newFileInput(s.JoinPath(launch.ProjectFile)), nil,
 		h.inDir("./weir launch step install "+launch.ProjectFolder))
+}
+
+// installWeir gives a machine's folder this build of weir. If the machine has that build, as from the same wheel, it uses
+// its own, and so may have another system than this one.
+func (s *backend) installWeir(ctx context.Context, machine string) error {
+	h := s.newHosts(s.layout)
+	var out strings.Builder
+	// Before the first project, only MeasureLinks can have put weir there.
+	err := h.runAfterSetup(ctx, machine, &out, "umask 077; mkdir -p "+h.Dir+"; "+h.inDir(fmt.Sprintf(
+		`if [ ! -e %[2]s ] && [ "$(./weir launch step build 2>/dev/null)" = %[1]s ]; then echo has-weir; `+
+			`elif w=$(command -v weir) && [ "$("$w" launch step build)" = %[1]s ]; then `+
+			`rm -f weir; { ln -L "$w" weir || cp "$w" weir; } && echo has-weir; fi`, words.ShellQuote(build.Version()), launch.ProjectFolder)))
+	if err != nil || strings.Contains(out.String(), "has-weir") {
+		return err
+	}
+	self, err := os.Executable()
+	if err == nil {
+		err = h.sendFile(ctx, machine, newFileInput(self), launch.BinaryFile, "755")
+	}
+	if err != nil {
+		return err
+	}
+	if err := h.runRemotely(ctx, machine, nil, nil, h.inDir("./weir launch step build")); err != nil {
+		return fmt.Errorf("%w\nthis machine's weir does not run there: install %s there, and put it on the PATH with --setup", err,
+			build.Version())
+	}
+	return nil
 }
 
 // Start implements launch.Backend. A run that has begun continues on the machines that answer.
@@ -218,7 +233,7 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 	}
 	state := launch.State{Status: h.readStatus(ctx, in), Notes: in.listInPhases(phaseUnreachable, phaseSaving)}
 	if s.HasClientPerSlot() {
-		state.Notes = in.listSilentMachines()
+		state.Notes = append(in.listSilentMachines(), s.describeEndingScripts(in)...)
 	}
 	resume := "\ncontinue with " + s.FormatCommand("start")
 	hasEnded, isIdle := in.findOutcome() != "", len(in.selectProcesses(isAlive)) == 0
@@ -229,7 +244,10 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 	switch failure := in.findInPhases(phaseFailed); {
 	case hasEnded && (isIdle || lingerTime > lingerTimeout):
 		state.Stage = launch.Finished
-		if in.hasBrokenWorker() && !in.hasRunFailed() { // the record says why a run has failed
+		// The record says why a run has failed, and the delivery whether a script's result has needed that worker.
+		if in.hasBrokenWorker() && s.HasClientPerSlot() {
+			state.Notes = append(state.Notes, in.listInPhases(phaseFailed)...)
+		} else if in.hasBrokenWorker() && !in.hasRunFailed() {
 			state.Stage, state.Why = launch.Failed, failure.Error()
 		}
 	case hasEnded || state.Status != nil && state.Status.Stopped != "":
@@ -270,25 +288,28 @@ func (s *backend) ControlRun(ctx context.Context, command ...string) error {
 
 // Fetch implements launch.Backend. The record of one node is enough.
 func (s *backend) Fetch(ctx context.Context, dir string, stage launch.Stage) error {
-	if !s.HasClientPerSlot() || stage != launch.Finished {
-		return s.fetchProcesses(ctx, dir, "")
+	if s.HasClientPerSlot() {
+		return scriptFetch{s, s.newHosts(s.layout), dir}.fetchAll(ctx, stage)
 	}
-	delivery, isFound := s.ChooseDelivery(ctx, s)
-	err := s.fetchProcesses(ctx, dir, delivery.Worker)
-	if !isFound {
-		return err
-	}
-	if !delivery.IsComplete {
-		fmt.Fprintf(s.term.Err, "weir: warning: no script has seen all validations with its variables intact, so a best checkpoint in %s/ "+
-			"may be only the best since a restart: the run's own is models/best.safetensors\n", launch.OutputFolder)
-	}
-	return cmp.Or(delivery.GatherOutput(dir), err)
+	return launch.WrapMissing(s.fetchProcesses(ctx, dir, s.chooseAllResults))
 }
 
-// fetchProcesses fetches the results of all processes. If onlyWriter names a worker, the others' scripts send no files.
-func (s *backend) fetchProcesses(ctx context.Context, dir, onlyWriter string) error {
+// chooseAllResults returns the flags with which a process sends all that it may.
+func (s *backend) chooseAllResults(p Process) string {
+	if p.Role == nodeRole {
+		return "--private"
+	}
+	return fmt.Sprintf("--private=%t --project=%s", s.IsPrivate, launch.ProjectFolder)
+}
+
+func formatResultsCommand(p Process, flags string) string {
+	return fmt.Sprintf("./weir launch step results %s %s/%[1]s %[3]s", p.ID, launch.StateFolder, flags)
+}
+
+// fetchProcesses fetches the logs and the results of all processes.
+func (s *backend) fetchProcesses(ctx context.Context, dir string, chooseFlags func(Process) string) error {
 	h := s.newHosts(s.layout)
-	return launch.WrapMissing(h.visitMachines(s.listHostProcesses(), io.Discard, func(machine string, own []Process, _ io.Writer) error {
+	return h.visitMachines(s.listHostProcesses(), io.Discard, func(machine string, own []Process, _ io.Writer) error {
 		var there strings.Builder
 		err := h.runRemotely(ctx, machine, nil, &there, h.inDir("pwd"))
 		if err != nil && slices.Contains(s.LostMachines, machine) {
@@ -298,21 +319,15 @@ func (s *backend) fetchProcesses(ctx context.Context, dir, onlyWriter string) er
 				h.copyLogs(ctx, own, filepath.Join(dir, local.FetchedFolder)))
 		}
 		for _, p := range own {
-			command := fmt.Sprintf("./weir launch step results %s %s/%[1]s --private", p.ID, launch.StateFolder)
-			if p.Role == workerRole && onlyWriter != "" && p.ID != onlyWriter {
-				command += "=false --without-files"
-			} else if p.Role == workerRole {
-				command += fmt.Sprintf("=%t --project=%s", s.IsPrivate, launch.ProjectFolder)
-			}
 			if err == nil {
-				err = launch.FetchArchive(h.newRemoteInput(ctx, machine, command).write, dir)
+				err = launch.FetchArchive(h.newRemoteInput(ctx, machine, formatResultsCommand(p, chooseFlags(p))).write, dir)
 			}
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", strings.Join(listIDs(own), ", "), err)
 		}
 		return nil
-	}))
+	})
 }
 
 // CopyLogs implements launch.Backend.

@@ -7,10 +7,13 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"time"
 
 	"weir/cli/console"
 	"weir/cli/internal/launch"
 	"weir/config"
+	"weir/internal/json"
+	"weir/internal/words"
 	"weir/service/bundle"
 )
 
@@ -42,7 +45,7 @@ func (s *backend) retireClients(ctx context.Context, before []config.Worker) {
 	}
 }
 
-// NameMachine implements launch.AloneRunner.
+// NameMachine implements launch.ScriptBackend.
 func (s *backend) NameMachine(worker string) string {
 	all := s.listHostProcesses()
 	if i := slices.Index(listIDs(all), worker); i >= 0 {
@@ -59,21 +62,63 @@ func (in inspection) listSilentMachines() (sentences []string) {
 	return sentences
 }
 
-// RunAlone implements launch.AloneRunner.
-func (s *backend) RunAlone(ctx context.Context, worker string, c launch.AloneCommand, output io.Writer) ([]byte, error) {
-	const folder, resultFile = "alone", "result.json"
+// minReportedEnding is how long scripts may run after their loops before weir says that it waits for them.
+const minReportedEnding = 5 * time.Second
+
+// describeEndingScripts returns a sentence if the command waits for the code after the scripts' loops.
+func (s *backend) describeEndingScripts(in inspection) []string {
+	var machines []string
+	for _, own := range groupByMachine(in.selectProcesses(func(p processState) bool { return isAlive(p) && p.isSaving })) {
+		machines = append(machines, own[0].Machine)
+	}
+	if s.saving.measureDuration(len(machines) > 0) < minReportedEnding {
+		return nil
+	}
+	return []string{fmt.Sprintf("the run is over; waiting for the code after the script's loop on %s. %s brings the files so far",
+		words.ShortList(machines), s.FormatCommand("fetch"))}
+}
+
+// ListFolders implements launch.ScriptBackend.
+func (s *backend) ListFolders() (folders []string) {
+	for _, own := range groupByMachine(s.listHostProcesses()) {
+		folders = append(folders, own[0].Machine+":"+s.newHosts(s.layout).Dir)
+	}
+	return folders
+}
+
+// freshProject is a copy of the project for a script that is no part of the run. Its .. and ../.. are fresh too.
+const (
+	freshFolder  = "alone"
+	freshProject = freshFolder + "/" + launch.ProjectFolder
+)
+
+func (s *backend) installFreshCopy(ctx context.Context, machine string) error {
+	h := s.newHosts(s.layout)
+	return h.runRemotely(ctx, machine, newFileInput(s.JoinPath(launch.ProjectFile)), nil,
+		h.inDir("rm -rf "+freshFolder+"; ./weir launch step install "+freshProject))
+}
+
+// RunAlone implements launch.ScriptBackend.
+func (s *backend) RunAlone(
+	ctx context.Context, worker string, c launch.AloneCommand, output io.Writer,
+) (result []byte, written map[string]int64, err error) {
+	const resultFile = freshFolder + "/result.json"
 	h, machine := s.newHosts(s.layout), s.NameMachine(worker)
-	err := h.runRemotely(ctx, machine, newFileInput(s.JoinPath(launch.ProjectFile)), nil,
-		h.inDir("rm -rf "+folder+"; ./weir launch step install "+folder))
-	if err != nil {
-		return nil, err
+	if err := s.installFreshCopy(ctx, machine); err != nil {
+		return nil, nil, err
 	}
-	command := fmt.Sprintf(`r="$PWD/%s/%s"; cd %[1]s/%[3]s && env %[4]s="$r" %[5]s </dev/null 2>&1`,
-		folder, resultFile, bundle.FilesFolder, c.ResultFile, quoteWords(slices.Concat(c.Env, c.Words)...))
+	command := fmt.Sprintf(`r="$PWD/%s"; cd %s/%s && env %s="$r" %s </dev/null 2>&1`,
+		resultFile, freshProject, bundle.FilesFolder, c.ResultFile, quoteWords(slices.Concat(c.Env, c.Words)...))
 	if err := h.runAfterSetup(ctx, machine, output, h.inDir(command)); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	var result bytes.Buffer
-	err = h.runRemotely(ctx, machine, nil, &result, h.inDir("head -c 16000000 "+folder+"/"+resultFile))
-	return result.Bytes(), err
+	var text bytes.Buffer
+	if err := h.runRemotely(ctx, machine, nil, &text, h.inDir("head -c 16000000 "+resultFile)); err != nil {
+		return nil, nil, err
+	}
+	var listing launch.LimitedBuffer
+	if h.runRemotely(ctx, machine, nil, &listing, h.inDir("./weir launch step written "+freshProject)) != nil || json.Unmarshal(listing, &written) != nil {
+		written = nil // the comparison says that it lacks the files
+	}
+	return text.Bytes(), written, nil
 }

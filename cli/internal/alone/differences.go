@@ -1,0 +1,141 @@
+package alone
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"weir/cli/internal/display"
+	"weir/internal/words"
+	"weir/record"
+)
+
+// A script may have a habit that weir cannot see, such as a counter of its own. It then shows in what the script does.
+
+// listDifferences returns a sentence for each way in which the script has behaved otherwise in the run than alone.
+func listDifferences(l *record.Loaded, baseline, run Outcome) (lines []string) {
+	lines = listFileDifferences(baseline.Written, run.Written)
+	if own, other := len(baseline.Evaluations), len(run.Evaluations); own != other && len(l.Evaluated) < maxCountedValidations {
+		lines = append(lines, fmt.Sprintf("validations: %d alone, and %d in the run", own, other))
+	}
+	if line := describeRateDifference(l, baseline); line != "" {
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// maxCountedValidations is the number up to which a loaded record certainly has all evaluations.
+const maxCountedValidations = 1000
+
+// maxSizeRatio allows for numbers with more digits, and for other paths within a file.
+const maxSizeRatio = 1.5
+
+func listFileDifferences(own, other map[string]int64) (lines []string) {
+	if own == nil || other == nil {
+		return []string{"files: not compared, since they could not be listed"}
+	}
+	var onlyAlone, onlyInRun, resized []string
+	for _, name := range ListNames(own) {
+		size, isShared := other[name]
+		switch {
+		case isEventFile(name):
+		case !isShared:
+			onlyAlone = append(onlyAlone, name)
+		case float64(max(size, own[name])) > maxSizeRatio*float64(min(size, own[name])):
+			resized = append(resized, fmt.Sprintf("%s (%d bytes alone, %d in the run)", name, own[name], size))
+		}
+	}
+	for _, name := range ListNames(other) {
+		if _, isShared := own[name]; !isShared && !isEventFile(name) {
+			onlyInRun = append(onlyInRun, name)
+		}
+	}
+	for i, names := range [][]string{onlyAlone, onlyInRun, resized} {
+		if what := []string{"written only alone", "written only in the run", "of another size"}[i]; len(names) > 0 {
+			lines = append(lines, display.ReplaceUnprintable("files "+what+": "+words.ShortList(names)))
+		}
+	}
+	return lines
+}
+
+// isEventFile reports whether a file is TensorBoard's, whose name has the time and the process.
+func isEventFile(name string) bool { return strings.Contains(name, "events.out.tfevents.") }
+
+// rateInterval has the lowest and the highest learning rate of the script alone, from a step until the next interval.
+type rateInterval struct {
+	Step float64 `json:"step"`
+	Min  float64 `json:"min"`
+	Max  float64 `json:"max"`
+}
+
+const (
+	// positionMargin is the share of the timeline by which the estimated position of a round may be wrong.
+	positionMargin = 0.03
+	// A rate differs if it is off by more than rateTolerance, and by more than peakTolerance of the highest rate.
+	rateTolerance = 0.05
+	peakTolerance = 0.01
+	rateMetric    = "lr"
+)
+
+// describeRateDifference names the first round whose learning rate the script alone does not have at about that step, or returns "".
+func describeRateDifference(l *record.Loaded, baseline Outcome) string {
+	ends := estimatePositions(l)
+	if len(baseline.rates) == 0 || len(ends) == 0 {
+		return ""
+	}
+	length := baseline.optimizerSteps // of the run, in steps of the script alone: either side may have stopped early
+	if own := baseline.CountSteps(l); own > 0 {
+		length *= float64(l.Summary.Steps) / own
+	}
+	_, peak := findRateRange(baseline.rates, 0, math.Inf(1))
+	margin := positionMargin*length + 1
+	for _, u := range l.Updates {
+		rate, isReported := readMetric(u, rateMetric)
+		if !isReported || u.Version == 0 || u.Version+1 >= uint64(len(ends)) { // the last rate follows the last step
+			continue
+		}
+		from, to := ends[u.Version-1]*length, ends[u.Version]*length
+		if to >= baseline.optimizerSteps {
+			break
+		}
+		low, high := findRateRange(baseline.rates, from-margin, to+margin)
+		if nearest := max(low, min(high, rate)); math.Abs(rate-nearest) > max(rateTolerance*nearest, peakTolerance*peak) {
+			_, own := findRateRange(baseline.rates, to, to)
+			return fmt.Sprintf("learning rate near step %.0f of %.0f: %.3g alone, and %.3g in the run", to, baseline.optimizerSteps, own, rate)
+		}
+	}
+	return ""
+}
+
+func findRateRange(rates []rateInterval, from, to float64) (low, high float64) {
+	low, high = math.Inf(1), math.Inf(-1)
+	for i, r := range rates {
+		if r.Step <= to && (i+1 == len(rates) || rates[i+1].Step > from) {
+			low, high = min(low, r.Min), max(high, r.Max)
+		}
+	}
+	return low, high
+}
+
+// estimatePositions returns the share of the run's timeline at which each version stands. A round advances by the
+// steps of its fastest machine times the root of the total speed: see docs/one-script.md#how-it-works.
+func estimatePositions(l *record.Loaded) (shares []float64) {
+	count := int(l.Summary.Versions) + 1
+	if len(l.Updates) >= record.KeptUpdates {
+		return nil
+	}
+	longest, total := make([]float64, count), make([]float64, count)
+	for _, u := range l.Updates {
+		if v := int(u.Version); v > 0 && v < count {
+			longest[v], total[v] = max(longest[v], float64(u.Steps)), total[v]+float64(u.Steps)
+		}
+	}
+	shares = make([]float64, count)
+	for v := 1; v < count; v++ {
+		shares[v] = shares[v-1] + math.Sqrt(longest[v]*total[v])
+	}
+	for v := range shares {
+		shares[v] /= max(1, shares[count-1])
+	}
+	return shares
+}

@@ -1,0 +1,85 @@
+package ssh
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+
+	"weir/cli/internal/launch"
+	"weir/config"
+	"weir/record"
+)
+
+// The methods of this file measure the machines of a launch that has not been started, so that weir run can complete its config.
+
+// MeasureLinks implements launch.ScriptBackend. It leaves weir on the machines, for the start.
+func (s *backend) MeasureLinks(ctx context.Context) (slowest float64, err error) {
+	cluster, err := config.LoadCluster(s.JoinPath(launch.ClusterFile))
+	if err != nil {
+		return 0, err
+	}
+	h, node := s.newHosts(s.layout), cluster.Nodes[0]
+	machines, port := groupByMachine(h.Processes), strconv.Itoa(node.NATS)
+	if len(machines) < 2 || node.Host == "localhost" || net.ParseIP(node.Host).IsLoopback() {
+		return 0, nil
+	}
+	if err := h.checkEnvironment(ctx, h.Processes); err != nil {
+		return 0, err
+	}
+	for _, own := range machines {
+		if err := s.installWeir(ctx, own[0].Machine); err != nil {
+			return 0, err
+		}
+	}
+	var mu sync.Mutex
+	tested := machines[:min(len(machines), maxConnections)] // they must run at the same time
+	var processes []Process
+	for _, own := range tested {
+		processes = append(processes, own[0])
+	}
+	err = h.visitMachines(processes, io.Discard, func(machine string, _ []Process, _ io.Writer) error {
+		if machine == machines[0][0].Machine {
+			command := quoteWords("./weir", "launch", "step", "link", net.JoinHostPort(node.Bind(), port), fmt.Sprint("--serve=", len(tested)-1))
+			return h.runRemotely(ctx, machine, nil, nil, h.inDir(command))
+		}
+		var out launch.LimitedBuffer
+		err := h.runRemotely(ctx, machine, nil, &out, h.inDir(quoteWords("./weir", "launch", "step", "link", net.JoinHostPort(node.Host, port))))
+		rate, parseErr := strconv.ParseFloat(strings.TrimSpace(string(out)), 64)
+		mu.Lock()
+		defer mu.Unlock()
+		slowest = min(cmp.Or(slowest, rate), rate)
+		return cmp.Or(err, parseErr)
+	})
+	return slowest, err
+}
+
+// CountParameters implements launch.ScriptBackend.
+func (s *backend) CountParameters(ctx context.Context) (int, error) {
+	h, machine := s.newHosts(s.layout), s.Machines[0].Destination
+	if err := s.installFreshCopy(ctx, machine); err != nil {
+		return 0, err
+	}
+	var out launch.LimitedBuffer
+	command := "./weir launch step parameters " + freshProject + "/" + record.ConfigFile + "; s=$?; rm -rf " + freshFolder + "; exit $s"
+	if err := h.runAfterSetup(ctx, machine, &out, h.inDir(command)); err != nil {
+		return 0, err
+	}
+	return strconv.Atoi(strings.TrimSpace(string(out)))
+}
+
+// RemoveUnstarted implements launch.ScriptBackend.
+func (s *backend) RemoveUnstarted(ctx context.Context) error {
+	if s.HasSubmission() {
+		return errors.New(s.Name + " has been started")
+	}
+	h := s.newHosts(s.layout)
+	return h.visitMachines(h.Processes, io.Discard, func(machine string, _ []Process, _ io.Writer) error {
+		return h.runRemotely(ctx, machine, nil, nil, "rm -rf "+h.Dir)
+	})
+}

@@ -1,0 +1,108 @@
+package cli
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"weir/cli/console"
+	"weir/cli/internal/delivery"
+	"weir/cli/internal/launch"
+	"weir/cli/local"
+	"weir/internal/finding"
+	"weir/internal/json"
+	"weir/record"
+)
+
+// chooseSimulatedScript returns the script that stands for a simulation. All of its scripts share their folder.
+func chooseSimulatedScript(runDir string) delivery.Script {
+	return delivery.Choose(delivery.ReadScripts(map[string]string{"": filepath.Join(runDir, "trainers")}))
+}
+
+// addDoubt returns the record of a finished run with the doubt about its script's files, if there is one.
+func addDoubt(l *record.Loaded, s delivery.Script) (*record.Loaded, error) {
+	if s.IsWhole() {
+		return l, nil
+	}
+	if err := record.AddLateFindings(l.Dir, []finding.Finding{s.Check()}); err != nil {
+		return nil, err
+	}
+	return local.WriteReport(l.Dir)
+}
+
+// settleDelivery completes the run in incoming with what weir says of a prepared script's result, before that moves into out.
+func settleDelivery(l *launch.Launch, incoming, out string, stage launch.Stage) error {
+	if err := errors.Join(record.AmendFindings(incoming, l.NameHosts), launch.SettleOutput(incoming, out)); err != nil {
+		return err
+	}
+	script, isDecided := delivery.Read(incoming)
+	if !l.HasClientPerSlot() && stage == launch.Finished {
+		// Only the workers of a prepared script record exits, and not those in the image of release 0.8.0.
+		scripts := launch.ReadFetchedScripts(incoming, l.Traits().SharesFiles)
+		script, isDecided = delivery.Choose(scripts), slices.ContainsFunc(scripts, func(s delivery.Script) bool { return s.HasExited })
+	}
+	if !isDecided {
+		return nil
+	}
+	return errors.Join(script.Write(incoming), record.AddLateFindings(incoming, []finding.Finding{script.Check()}))
+}
+
+// checkDeliveredStatus returns an error if a fetched run has ended without the result of its prepared script.
+func checkDeliveredStatus(runDir string) error {
+	if script, isDecided := delivery.Read(runDir); isDecided {
+		return script.CheckStatus(runDir)
+	}
+	return nil
+}
+
+type stepScriptsCmd struct{ Private bool }
+
+// Run prints what has become of the scripts in this folder of a launch.
+func (c *stepScriptsCmd) Run(term console.Terminal) error {
+	scripts := launch.ReadScripts(".")
+	for i := range scripts {
+		if s := &scripts[i]; c.Private { // an error may quote data
+			if s.Final = nil; s.Error != "" {
+				s.Error = "see its log on its machine"
+			}
+		}
+	}
+	return printJSONLine(term, scripts)
+}
+
+type stepScriptFilesCmd struct {
+	Worker string `arg:""`
+	Client []int
+}
+
+// Run archives what a worker's scripts have written in this folder of a launch. Without --client, it takes the own folders of all.
+func (c *stepScriptFilesCmd) Run(term console.Terminal) error {
+	clients := c.Client
+	for _, s := range launch.ReadScripts(".") {
+		if len(c.Client) == 0 && s.Worker == c.Worker {
+			clients = append(clients, s.Client)
+		}
+	}
+	return launch.WriteScriptFiles(term.Out, ".", c.Worker, clients)
+}
+
+type stepWrittenCmd struct {
+	Project string `arg:""`
+}
+
+// Run prints the sizes of the files that a script has written into its working folder.
+func (c *stepWrittenCmd) Run(term console.Terminal) error {
+	sizes, err := launch.ListWrittenFiles(c.Project)
+	if err != nil {
+		return err
+	}
+	return printJSONLine(term, sizes)
+}
+
+func printJSONLine(term console.Terminal, value any) error {
+	text, err := json.Marshal(value)
+	if err == nil {
+		_, err = term.Out.Write(append(text, '\n'))
+	}
+	return err
+}
