@@ -46,17 +46,15 @@ type testInputs struct {
 	digests map[string]string // by path
 }
 
-// hashTest returns a digest of a test's file, its harness, and the helpers, configs and examples that they name.
+// hashTest returns a digest of a test's file, its conftest.py, and the helpers, configs and examples that they name.
 // It rather covers too much: that costs time, while too little would skip a test.
 func hashTest(source fs.FS, file string) string {
 	in := testInputs{source, path.Ext(file), map[string]string{}}
 	switch {
-	case in.kind == ".txtar":
-		in.addFile("cli/main_test.go")
 	case strings.HasPrefix(file, "examples/"):
 		in.addTree(path.Dir(file))
 		in.addFile("examples/conftest.py")
-	default:
+	case in.kind == ".py":
 		in.addFile("python/tests/conftest.py")
 	}
 	in.addFile(file)

@@ -22,7 +22,6 @@ func TestATestDiffersWithAnyFileThatItNames(t *testing.T) {
 		"examples/hospitals/test_it.py":    "import weir",
 		"configs/small.yaml":               "",
 		"configs/large.yaml":               "",
-		"cli/main_test.go":                 "",
 		"cli/testdata/old.txtar":           "exec weir sim $CONFIGS/large.yaml $RELEASED/run",
 		"cli/testdata/released/run/log":    "",
 	}
@@ -40,7 +39,7 @@ func TestATestDiffersWithAnyFileThatItNames(t *testing.T) {
 		"python/tests/test_a.py":        "conftest.py host.py sites.py task.py ranks_x.py train.py test_it.py small.yaml",
 		"python/tests/test_b.py":        "conftest.py host.py small.yaml large.yaml",
 		"examples/hospitals/test_it.py": "train.py",
-		"cli/testdata/old.txtar":        "main_test.go large.yaml log",
+		"cli/testdata/old.txtar":        "large.yaml log",
 	} {
 		for edited := range maps.Keys(files) {
 			want := edited == test || strings.Contains(" "+inputs+" ", " "+edited[strings.LastIndex(edited, "/")+1:]+" ")
