@@ -15,7 +15,8 @@ UNKNOWN_STEP = -1
 """The step of a process that may have continued from anywhere."""
 
 # Their files are new without the script's doing.
-_SYSTEM_FOLDERS = ("/proc/", "/sys/")
+_PACKAGE_FOLDER = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+_SYSTEM_FOLDERS = ("/proc/", "/sys/", _PACKAGE_FOLDER + os.sep)
 
 
 class _NewFileWatch:
