@@ -17,7 +17,7 @@ import (
 // frameworks again and again, or train for long.
 var slowTestsPattern = regexp.MustCompile(`^(pytest/(bench|export|jax|join|models|notebook|protocol|state|testing)|` +
 	`pytest/(binding|consortium|flower|join_habits|keep|kept|noise|overlap|pretrained|private|ranks|start)|` +
-	`pytest/(after_training|co2|ending|five_methods|join_report|modules|parallel|private_models|slurm)|` +
+	`pytest/(after_training|auto_overlap|co2|ending|five_methods|join_report|modules|parallel|private_models|slurm)|` +
 	`pytest/(hf_progress|interruptions|joining|secure_aggregation|stalling|steering|validation|waits|whole_scripts)|` +
 	`example/(actors|cifar10|classp|fashion|graph|gymnasium|halpern|languages|lora|operators|personal|news|spirals))$`)
 

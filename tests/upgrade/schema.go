@@ -46,6 +46,8 @@ var prerequisiteSettings = map[string]settings{
 	"problem.start":                  {"problem.start": "start/model.safetensors"},
 	"clients.concurrency":            {"clients.concurrency": "4"},
 	"clients.durations":              {"clients.durations": "[0.02, 0.03, 0.05, 0.07, 0.11, 0.13]", "clients.speed.median": ""},
+	"clients.speed.kind=equal":       {"clients.speed.median": ""},
+	"clients.speed.kind=listed":      {"clients.speed.median": "", "clients.speed.unit": "40ms", "clients.speed.times": "[1, 2, 4]"},
 	"clients.file":                   {"clients.speed.median": ""},
 	"local.start=predicted":          {"aggregate.kind": "co2"},
 	"local.schedule.kind=cosine":     {"local.schedule.versions": "24"},
@@ -128,6 +130,9 @@ func (p *releasePair) schemaCases(ctx context.Context) (cases []runCase, err err
 				continue
 			}
 			if example["outer.schedule.kind"] == "budget" { // the schema lists it, and the config refuses it by name
+				continue
+			}
+			if example["problem.prepared"] == "true" { // it needs a script, as in the family prepared
 				continue
 			}
 			needsPython := strings.Contains(text, "[python,")
