@@ -10,7 +10,6 @@ import (
 
 	"weir/cli/console"
 	"weir/compress"
-	"weir/config"
 )
 
 // twoBitCompression is the section compress of shared-data.yaml, with versions that are not rounded.
@@ -41,18 +40,18 @@ func (c *runCmd) setsCompression() bool {
 }
 
 // isLinkSlow reports whether the link takes longer for a parameter than this machine takes to compress it, in both directions.
-func (c compressionChoice) isLinkSlow(cfg config.Config) bool {
-	return c.bytesPerSecond > 0 && denseRoundBytes/c.bytesPerSecond > 2*measureEncoding(cfg.Compress)
+func (c compressionChoice) isLinkSlow() bool {
+	return c.bytesPerSecond > 0 && denseRoundBytes/c.bytesPerSecond > 2*measureEncoding()
 }
 
 func (c compressionChoice) measureDenseRound() float64 {
 	return denseRoundBytes * float64(c.parameters) / c.bytesPerSecond
 }
 
-// savesTime reports whether the compression of cfg shortens the rounds noticeably.
-func (c compressionChoice) savesTime(cfg config.Config) bool {
+// savesTime reports whether twoBitCompression shortens the rounds noticeably.
+func (c compressionChoice) savesTime() bool {
 	isLarge := c.parameters == 0 || c.measureDenseRound() > maxTransferShare*cmp.Or(c.round, shortRound).Seconds()
-	return isLarge && c.isLinkSlow(cfg)
+	return isLarge && c.isLinkSlow()
 }
 
 func (c compressionChoice) explain() string {
@@ -65,8 +64,10 @@ func (c compressionChoice) explain() string {
 }
 
 // measureEncoding returns the seconds in which this machine compresses one parameter.
-func measureEncoding(cfg compress.Config) float64 {
+func measureEncoding() float64 {
 	const dim, trials = 1 << 18, 3
+	cfg := compress.DefaultConfig()
+	cfg.Compressor, cfg.Feedback = compress.TopK{Share: compress.Share{Density: 0.5, Values: compress.Int2}}, compress.EC{Beta: 1}
 	codec, err := compress.NewCodec[float32](cfg, dim, 1)
 	if err != nil {
 		return 0

@@ -119,7 +119,7 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 	dir, out = filepath.Join(launch.DefaultParent, name), cmp.Or(r.Out, filepath.Join(runfolder.DefaultParent, name))
 	var notes bytes.Buffer // they describe the config, which the measurement may change
 	if err = write(&notes); err == nil && count > 1 && !r.setsCompression() {
-		if sections.isCompressed = r.chooseCompression(ctx, dir, sections); sections.isCompressed {
+		if sections.isCompressed = r.chooseCompression(ctx, dir); sections.isCompressed {
 			return dir, out, write(r.term.Err)
 		}
 	}
@@ -128,20 +128,15 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 }
 
 // chooseCompression measures the links, and on slow ones the model too. After an error the start fails, and says why.
-func (r hostedRun) chooseCompression(ctx context.Context, dir string, sections runSections) (isCompressed bool) {
-	sections.isCompressed = true
-	_, cfg, err := r.loadConfig(r.scratch, sections)
-	if err != nil {
-		return false
-	}
+func (r hostedRun) chooseCompression(ctx context.Context, dir string) (isCompressed bool) {
 	_ = launchArg{dir}.withScriptBackend(r.term, func(l *launch.Launch, b launch.ScriptBackend) (err error) {
 		var choice compressionChoice
-		if choice.bytesPerSecond, err = b.MeasureLinks(ctx); err != nil || !choice.isLinkSlow(cfg) {
+		if choice.bytesPerSecond, err = b.MeasureLinks(ctx); err != nil || !choice.isLinkSlow() {
 			return err
 		}
 		fmt.Fprintf(r.term.Err, "measuring the script's model on %s, to see whether compression saves time\n", l.Machines[0].Destination)
 		choice.parameters, _ = b.CountParameters(ctx) // the run shows an error of the script
-		if isCompressed = choice.savesTime(cfg); isCompressed {
+		if isCompressed = choice.savesTime(); isCompressed {
 			fmt.Fprintln(r.term.Err, choice.explain())
 		}
 		return nil

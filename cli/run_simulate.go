@@ -40,8 +40,7 @@ func (r simulatedRun) run(ctx context.Context) error {
 		return console.Usagef("--simulate: each time must be between 0.001 and 1000, as in 1,1,2,4")
 	}
 	sections := r.describeMachines(r.Simulate, time.Second)
-	sections.isCompressed = true
-	_, compressed, err := r.loadConfig(r.scratch, sections)
+	_, given, err := r.loadConfig(r.scratch, sections)
 	if err != nil { // before the measurement, which takes a while
 		return err
 	}
@@ -51,7 +50,7 @@ func (r simulatedRun) run(ctx context.Context) error {
 	}
 	fmt.Fprintf(r.term.Err, "a step takes %s ms here\n", console.FormatNumber(step.Seconds()*1000))
 	sections = r.describeMachines(r.Simulate, step)
-	sections.isCompressed = r.chooseCompression(compressed, step, model)
+	sections.isCompressed = r.chooseCompression(given, step, model)
 	var baseline alone.Outcome
 	listWritten := func() map[string]int64 { return nil }
 	if r.Compare {
@@ -59,7 +58,7 @@ func (r simulatedRun) run(ctx context.Context) error {
 		if _, err := r.tryFirstRounds(ctx, sections, simulate.Options{}); err != nil {
 			return err
 		}
-		if baseline, listWritten, err = r.runAlone(ctx, compressed.Seed); err != nil {
+		if baseline, listWritten, err = r.runAlone(ctx, given.Seed); err != nil {
 			return err
 		}
 	}
@@ -87,12 +86,12 @@ func (r simulatedRun) describeMachines(times []float64, step time.Duration) runS
 	return runSections{count: len(times), clients: clients}
 }
 
-// chooseCompression reports whether the compression of cfg saves time on its links.
+// chooseCompression reports whether compression saves time on the links of cfg.
 func (r simulatedRun) chooseCompression(cfg config.Config, step time.Duration, model *problem.Description) bool {
 	up, down := float64(cfg.Clients.Link.Up)/8, float64(cfg.Clients.Link.Down)/8
 	roundSteps := math.Sqrt(float64(model.Timeline.Steps) / float64(len(r.Simulate))) // see docs/one-script.md#how-it-works
 	choice := compressionChoice{min(cmp.Or(up, down), cmp.Or(down, up)), model.Dim, time.Duration(roundSteps * slices.Min(r.Simulate) * float64(step))}
-	if len(r.Simulate) == 1 || r.setsCompression() || !choice.savesTime(cfg) {
+	if len(r.Simulate) == 1 || r.setsCompression() || !choice.savesTime() {
 		return false
 	}
 	fmt.Fprintln(r.term.Err, choice.explain())

@@ -26,7 +26,7 @@ func (s *backend) MeasureLinks(ctx context.Context) (slowest float64, err error)
 	}
 	h, node := s.newHosts(s.layout), cluster.Nodes[0]
 	machines, port := groupByMachine(h.Processes), strconv.Itoa(node.NATS)
-	if len(machines) < 2 || node.Host == "localhost" || net.ParseIP(node.Host).IsLoopback() {
+	if len(machines) < 2 || config.IsLoopback(node.Host) {
 		return 0, nil
 	}
 	if err := h.checkEnvironment(ctx, h.Processes); err != nil {
