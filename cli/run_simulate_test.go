@@ -3,11 +3,26 @@ package cli
 import (
 	"errors"
 	"testing"
+	"time"
 )
 
 func TestAFailedMeasurementNamesNoDeletedFolder(t *testing.T) {
 	err := errors.New("the program failed: a; b; its log: /scratch/0.log\n  NameError\n  its record is in /scratch; resume it")
 	if got, want := withoutScratchPaths(err, "/scratch").Error(), "the program failed: a; b\n  NameError"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestCompressionMustSaveTime(t *testing.T) {
+	for c, want := range map[compressionChoice]bool{
+		{bytesPerSecond: 0, parameters: 1e9}:                     false,
+		{bytesPerSecond: 1e15, parameters: 0}:                    false, // no processor compresses that fast
+		{bytesPerSecond: 1e3, parameters: 5}:                     false,
+		{bytesPerSecond: 1e3, parameters: 1e3}:                   true,
+		{bytesPerSecond: 1e3, parameters: 1e3, round: time.Hour}: false,
+	} {
+		if c.savesTime() != want {
+			t.Errorf("%+v: want %t", c, want)
+		}
 	}
 }

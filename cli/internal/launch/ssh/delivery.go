@@ -14,6 +14,7 @@ import (
 	"weir/cli/internal/delivery"
 	"weir/cli/internal/launch"
 	"weir/cli/local"
+	"weir/internal/ending"
 	"weir/internal/finding"
 	"weir/internal/json"
 	"weir/record"
@@ -30,12 +31,16 @@ type scriptFetch struct {
 func (f scriptFetch) fetchAll(ctx context.Context, stage launch.Stage) error {
 	scripts, missing := f.readScripts(ctx)
 	missing = cmp.Or(f.fetchProcesses(ctx, f.dir, f.chooseResultFlags), missing)
+	summaries, hasResult := f.readSummaries(), stage == launch.Finished
+	for _, s := range summaries { // the scripts of a failed run have had no final model, and weir launch update continues them
+		hasResult = hasResult && !ending.Reason(s.StoppedBy).HasFailed()
+	}
 	if f.RecordsExits {
-		missing = errors.Join(missing, f.fetchModels(ctx))
+		missing = errors.Join(missing, f.fetchModels(ctx, summaries))
 	}
 	arrived, filesErr := f.fetchFiles(ctx, scripts)
 	err := launch.MakeLinks(f.dir)
-	if best := delivery.Choose(arrived); err == nil && (stage == launch.Finished || best.IsWhole()) {
+	if best := delivery.Choose(arrived); err == nil && (hasResult || best.IsWhole()) {
 		if err = os.MkdirAll(f.dir, 0o777); err == nil {
 			err = launch.GatherOutput(f.dir, best)
 		}
@@ -136,17 +141,22 @@ func (f scriptFetch) fetchWorkerFiles(ctx context.Context, p Process, flags stri
 	return launch.FetchArchive(f.hosts.newRemoteInput(ctx, p.Machine, command).write, f.dir)
 }
 
-// fetchModels asks the nodes in the order in which their records are preferred, until one has all models. Before the
-// end of the run it asks all, since any may have the newest.
-func (f scriptFetch) fetchModels(ctx context.Context) (err error) {
-	fetched := filepath.Join(f.dir, local.FetchedFolder)
-	nodes := selectRole(f.listHostProcesses(), nodeRole)
+// readSummaries returns the fetched summaries of the nodes that have ended the run.
+func (f scriptFetch) readSummaries() map[string]record.Summary {
 	summaries := map[string]record.Summary{}
-	for _, p := range nodes {
-		if s, isFound, _ := record.ReadSummary(filepath.Join(fetched, p.ID, "run")); isFound {
-			summaries[p.ID] = s
+	for _, node := range f.Plan.Nodes {
+		if s, isFound, _ := record.ReadSummary(filepath.Join(f.dir, local.FetchedFolder, node, "run")); isFound {
+			summaries[node] = s
 		}
 	}
+	return summaries
+}
+
+// fetchModels asks the nodes in the order in which their records are preferred, until one has all models. Before the
+// end of the run it asks all, since any may have the newest.
+func (f scriptFetch) fetchModels(ctx context.Context, summaries map[string]record.Summary) (err error) {
+	fetched := filepath.Join(f.dir, local.FetchedFolder)
+	nodes := selectRole(f.listHostProcesses(), nodeRole)
 	for _, needsBest := range []bool{true, false} {
 		for _, p := range nodes {
 			summary, hasEnded := summaries[p.ID]

@@ -1,0 +1,130 @@
+"""weir run: the script's files and exit status, its precision, its data, and --compare."""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+torch = pytest.importorskip("torch")
+
+from sites import run_weir
+from tiers import full
+
+import weir
+
+SCRIPT = """
+import os, sys, torch, weir
+from torch.utils.data import DataLoader, TensorDataset
+client = os.environ.get("WEIR_FOLDER", "alone.files")[-7]
+torch.manual_seed(0)
+x = torch.randn(160, 40); y = x @ torch.randn(40, 1)
+model, rate, shuffles = torch.nn.Linear(40, 1), 0.01, True
+{before}
+optimizer = torch.optim.SGD(model.parameters(), rate)
+loader = weir.prepare(model, optimizer, DataLoader(TensorDataset(x, y), 4, shuffle=shuffles))
+for epoch in loader.epochs(3):
+    for inputs, targets in loader:
+        optimizer.zero_grad(); (model(inputs) - targets).square().mean().backward(); optimizer.step()
+    loader.report(val_loss=(model(x) - y).square().mean())
+    {between}
+{after}
+"""  # noqa: E501
+
+
+def simulate(folder: Path, *flags: str, **parts: str) -> subprocess.CompletedProcess[str]:
+    parts = dict.fromkeys(("before", "between", "after"), "") | parts
+    (folder / "train.py").write_text(SCRIPT.format(**parts))
+    command = ["--out", "run", *flags, "--", sys.executable, "train.py"]
+    return run_weir(folder, "run", "--simulate=1,1", *command)
+
+
+def list_findings(folder: Path) -> list[str]:
+    summary = json.loads((folder / "run/summary.json").read_text())
+    return [finding["kind"] for finding in summary["findings"]]
+
+
+def test_a_failed_ending_other_data_and_a_changed_flag_are_named(tmp_path: Path) -> None:
+    ended = simulate(
+        tmp_path,
+        before="y += 9 * (client == '1'); model.register_buffer('ready', torch.tensor(False))",
+        between="model.ready.fill_(True)",
+        after="print(undefined)",
+    )
+    assert ended.returncode == 1 and "no script has come to its end" in ended.stderr
+    expected = {"no_script_ended", "samples_differ", "metrics_differ", "trainer:buffer_not_saved"}
+    assert expected <= set(list_findings(tmp_path))
+
+
+@full
+@pytest.mark.parametrize(
+    "flags, is_compressed",
+    [([], False), (["--bandwidth=1kbit"], True), (["--set=compress.density=0.25"], True)],
+)
+def test_a_rate_of_zero_changes_no_weight(
+    tmp_path: Path, flags: list[str], is_compressed: bool
+) -> None:
+    ended = simulate(tmp_path, *flags, before="rate = 0; torch.save(model.weight, 'start.pt')")
+    assert ended.returncode == 0, ended.stderr
+    final = weir.read(tmp_path / "run").state_dict("final")
+    assert torch.equal(final["weight"], torch.load(tmp_path / "start.pt"))
+    assert ("topk" in (tmp_path / "run/config.yaml").read_text()) == is_compressed
+
+
+@full
+def test_compare_names_what_differs_and_leaves_nothing(tmp_path: Path) -> None:
+    (tmp_path / ".gitignore").write_text("ignored\n")
+    (tmp_path / "ignored").write_text("data")
+    ended = simulate(
+        tmp_path,
+        "--compare",
+        before="assert open('ignored').read() == 'data' and not os.path.exists('after-3')",
+        between="if client == 'e' and epoch == 0: optimizer.param_groups[0]['lr'] /= 2\n"
+        "    if client == 'e' and epoch == 1: break",
+        after="open(f'after-{epoch + 1}', 'w').close()",
+    )
+    assert ended.returncode == 0, ended.stderr
+    for difference in (
+        "files written only alone: after-2",
+        "files written only in the run: after-3",
+        "validations: 2 alone, and 3 in the run",
+        "0.005 alone, and 0.01 in the run",
+    ):
+        assert difference in ended.stdout
+    left = {path.name for path in tmp_path.iterdir()}
+    assert left == {".gitignore", "ignored", "train.py", "run", "after-3"}
+
+
+@full
+def test_a_refusal_precedes_the_script_alone(tmp_path: Path) -> None:
+    ended = simulate(tmp_path, "--compare", before="if client == '1': x, y = x[:80], y[:80]")
+    assert ended.returncode == 1 and "few-sites.yaml" in ended.stderr
+    assert "running the script alone" not in ended.stderr
+
+
+TRAINER = """
+import torch, transformers, weir.hf
+torch.manual_seed(0)
+data = [{"x": x, "labels": x.sum()} for x in torch.randn(320, 4)]
+class Net(torch.nn.Module):
+    def __init__(self):
+        super().__init__(); self.line = torch.nn.Linear(4, 1)
+    def forward(self, x, labels): return {"loss": (self.line(x)[:, 0] - labels).square().mean()}
+arguments = transformers.TrainingArguments("a/out", learning_rate=0.03, save_steps=60, report_to=[])
+trainer = weir.hf.prepare(transformers.Trainer(Net(), arguments, train_dataset=data))
+trainer.train()
+assert transformers.trainer_utils.get_last_checkpoint("a/out") == "a/out/checkpoint-120"
+trainer.evaluate(data)
+"""
+
+
+@full
+def test_a_trainer_that_evaluates_only_at_its_end_is_compared(tmp_path: Path) -> None:
+    pytest.importorskip("transformers")
+    (tmp_path / "t.py").write_text(TRAINER)
+    ended = run_weir(tmp_path, "run", "--simulate=1,1", "--compare", "--", sys.executable, "t.py")
+    assert ended.returncode == 0, ended.stderr
+    assert "fall in loss since the first training loss" in ended.stdout
+    assert "Both sides have the same files" in ended.stdout
+    assert (tmp_path / "runs/t-1/trainers/0.files/out/checkpoint-120").is_dir()
