@@ -10,6 +10,8 @@ type BudgetPosition struct {
 	// Length is that of the script's Timeline, if the run follows one and knows its length. The other fields then count
 	// the script's steps. They are exact, and Pace may be less than 1.
 	Length uint64 `json:",omitzero"`
+	// Epoch has the steps of that timeline's epochs, if its script has stated them in batches.
+	Epoch uint64 `json:",omitzero"`
 }
 
 // FindMiddle returns the share of a budget that is spent in the middle of the round. The part of

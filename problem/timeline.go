@@ -15,8 +15,11 @@ type Timeline struct {
 	InEpoch uint64 `json:"in_epoch"`
 	// Intervals have further boundaries at their multiples.
 	Intervals []uint64 `json:"intervals"`
-	// CountsBatches says that Steps and Epoch count batches, since only the first step shows how many it takes.
+	// CountsBatches says that Steps and Epoch count batches, since only training shows how many a step takes.
 	CountsBatches bool `json:"counts_batches"`
+	// First is the script's number for its first epoch, or without epochs for its first step. The intervals of a script
+	// without epochs refer to its numbers. A script that resumes from its own checkpoint begins later, and ends as the run does.
+	First uint64 `json:"first,omitzero"`
 
 	Samples uint64 `json:"samples"` // of the data set, which every client must have
 	Split   string `json:"split"`   // identifies the samples, if the data set is a subset of another
@@ -27,6 +30,7 @@ const (
 	BatchesPerStepMetric    = "batches_per_step"
 	StepSecondsMetric       = "step_seconds"
 	ValidationSecondsMetric = "validation_seconds" // spent at the last boundary, if that has not been reported yet
+	FirstBatchesMetric      = "first_batches"      // a checksum of the first batches of a process, reported once
 )
 
 // Limits of a Timeline. Positions must be exact as float64.
@@ -40,7 +44,7 @@ func (t *Timeline) Check() error {
 	if t == nil {
 		return nil
 	}
-	if t.Steps == 0 || slices.Max(append([]uint64{t.Steps, t.Epoch, t.InEpoch}, t.Intervals...)) > maxTimelineSteps {
+	if t.Steps == 0 || slices.Max(append([]uint64{t.Steps, t.Epoch, t.InEpoch, t.First}, t.Intervals...)) > maxTimelineSteps {
 		return fmt.Errorf("the script has %d steps: it and each of its intervals must have between 1 and %d", t.Steps, uint64(maxTimelineSteps))
 	}
 	if len(t.Intervals) > maxTimelineIntervals || slices.Contains(t.Intervals, 0) {
@@ -53,11 +57,14 @@ func (t *Timeline) Check() error {
 }
 
 // InSteps returns the timeline of a script whose steps take that many batches. The batches that are left over at
-// the end of an epoch do not count.
+// the end of an epoch count as a step only in a script with intervals, whose numbers must be those of its steps.
 func (t Timeline) InSteps(batchesPerStep uint64) Timeline {
 	if t.CountsBatches {
-		epochs := max(1, t.Steps/t.Epoch)
-		t.Epoch = max(1, t.Epoch/max(1, batchesPerStep))
+		epochs, size := max(1, t.Steps/t.Epoch), max(1, batchesPerStep)
+		if len(t.Intervals) > 0 {
+			t.Epoch += size - 1
+		}
+		t.Epoch = max(1, t.Epoch/size)
 		t.Steps, t.CountsBatches = epochs*t.Epoch, false
 	}
 	return t
@@ -65,10 +72,13 @@ func (t Timeline) InSteps(batchesPerStep uint64) Timeline {
 
 // FindBoundary returns the first boundary after a position, and at most the last one.
 func (t Timeline) FindBoundary(position uint64) uint64 {
-	next := t.Steps
+	next, number := t.Steps, position
+	if t.Epoch == 0 {
+		number += t.First
+	}
 	for _, interval := range append([]uint64{t.Epoch}, t.Intervals...) {
 		if interval > 0 {
-			next = min(next, (position/interval+1)*interval)
+			next = min(next, position+interval-number%interval)
 		}
 	}
 	if t.InEpoch > 0 {
@@ -82,6 +92,14 @@ func (t Timeline) IsBoundary(position uint64) bool {
 	return position > 0 && t.FindBoundary(position-1) == position
 }
 
+// findEnd returns the script's number after its last epoch or step.
+func (t *Timeline) findEnd() uint64 {
+	if t.CountsBatches {
+		return t.First + t.Steps/t.Epoch
+	}
+	return t.First + t.Steps
+}
+
 // describeDifference explains how t differs from the run's timeline, or returns "". Both may be nil.
 func (t *Timeline) describeDifference(run *Timeline) string {
 	switch {
@@ -92,7 +110,7 @@ func (t *Timeline) describeDifference(run *Timeline) string {
 			"for sites with their own data, use weir.join and few-sites.yaml", t.Samples, run.Samples)
 	case t.Split != run.Split:
 		return "the training set has other samples here than in the run: split the data after the import of weir, which sets a seed"
-	case t.Steps != run.Steps || t.Epoch != run.Epoch || t.InEpoch != run.InEpoch || !slices.Equal(t.Intervals, run.Intervals):
+	case t.findEnd() != run.findEnd() || t.Epoch != run.Epoch || t.InEpoch != run.InEpoch || !slices.Equal(t.Intervals, run.Intervals):
 		return fmt.Sprintf("the script's length is %d here, with epochs of %d, but %d and %d in the run, or it validates at other steps: "+
 			"use the same epochs and batch size everywhere, and start a new run after changing them", t.Steps, t.Epoch, run.Steps, run.Epoch)
 	}

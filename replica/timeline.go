@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"weir/internal/finding"
+	"weir/internal/semantics"
 	"weir/internal/timeline"
 	"weir/ledger"
 	"weir/problem"
@@ -33,6 +35,9 @@ func (s scriptTimeline[T]) recordRound(c *ledger.Command, report *problem.Report
 		round.AssumedStep = max(1, r.Fleet.StepTime(c.Client))
 	}
 	r.Journal.Timeline.RecordRound(round)
+	if other, isFound := r.Journal.Timeline.RecordFirstBatches(c.Client, report.Metrics); isFound {
+		r.Journal.raiseFinding(finding.New(finding.SameBatches, finding.Evidence{"first": other, "second": c.Client}))
+	}
 }
 
 // planRounds plans the rounds that a decision has assigned, and takes back those of clients that still validate.
@@ -57,6 +62,9 @@ func (s scriptTimeline[T]) planRounds(d *ledger.Decision) {
 	budget := problem.BudgetPosition{Spent: position, Span: end - position}
 	if isKnown {
 		budget.Length = t.Steps
+		if r.Problem.Timeline.CountsBatches && semantics.Has(r.Ledger.Rules(), semantics.CountedScripts) {
+			budget.Epoch = t.Epoch
+		}
 	}
 	r.Ledger.PlanVersion(end, budget.Length)
 	plans := &r.Journal.Plans

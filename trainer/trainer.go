@@ -224,7 +224,7 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 		m.Spent, m.Pace = &r.Budget.Spent, max(1, r.Budget.Pace)
 	}
 	if p.run.IsPrepared {
-		m.Spent, m.Span, m.Length = &r.Budget.Spent, r.Budget.Span, r.Budget.Length
+		m.Spent, m.Span, m.Length, m.Epoch = &r.Budget.Spent, r.Budget.Span, r.Budget.Length, r.Budget.Epoch
 	}
 	if p.run.LR != nil {
 		m.LR = p.run.LR(r)

@@ -41,6 +41,8 @@ type Client struct {
 	Overheads  []float64 // the times of its newest rounds besides training and validation
 	Validation float64   // 0 until it has reported one
 
+	FirstBatches float64 // a checksum; 0 until it has reported one
+
 	HasTrained   bool // since the last boundary, so that its script validates the next one
 	IsValidating bool // it has sent no update since the last boundary, which its script validates
 }
@@ -79,6 +81,18 @@ func (p *Planner) RecordRound(r Round) {
 		c.Overheads = append(slices.Clone(c.Overheads[max(0, len(c.Overheads)+1-overheadSamples):]), overhead)
 	}
 	c.HasTrained, c.IsValidating = true, false
+}
+
+// RecordFirstBatches notes the checksum of a client's first batches, if a round that RecordRound has seen reports it. It
+// returns another client that has the same one.
+func (p *Planner) RecordFirstBatches(client uint32, metrics problem.Metrics) (other int, isFound bool) {
+	checksum, _ := metrics.Get(problem.FirstBatchesMetric)
+	if !(checksum > 0 && checksum <= math.MaxUint32) || p.Clients[client].FirstBatches > 0 {
+		return 0, false
+	}
+	other = slices.IndexFunc(p.Clients, func(c Client) bool { return c.FirstBatches == checksum })
+	p.Clients[client].FirstBatches = checksum
+	return other, other >= 0
 }
 
 // readMetric returns a program's number within bounds that keep all arithmetic on it finite, or 0.
