@@ -8,7 +8,6 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, NoReturn
 
-from weir._protocol import semantics
 from weir._protocol.budget import read_budget
 from weir._protocol.connection import Connection, check_round_metrics
 from weir._protocol.launch import (
@@ -16,7 +15,6 @@ from weir._protocol.launch import (
     Launch,
     is_in_run,
     open_channels,
-    read_welcome,
     start_process,
 )
 from weir._protocol.notices import UnsupportedError, warn
@@ -25,8 +23,8 @@ from weir._protocol.wire import Wire
 from weir._script import resumption  # noqa: F401  it watches files from now on
 from weir._script.ending import Ending
 from weir._script.evaluation import Evaluator
-from weir._script.exits import ExitHandler
-from weir._script.job import Job, unwrap_model
+from weir._script.handshake import Handshake
+from weir._script.job import unwrap_model
 from weir._script.losses import RoundReport
 from weir._script.requests import Requests
 from weir._torch.opacus_noise import NoiseGuard
@@ -90,16 +88,12 @@ class Joined:
 
         """
         self._connection = Connection(wire, memory)
-        self._ending = ending = Ending()
-        self._job = Job(launch or Launch(), wire is not None, lambda: ending.is_over)
-        self._exit_handler = ExitHandler(self._connection, self._job, ending)
+        joined = Handshake(self._connection, launch or Launch())
+        self._ending, self._job, self._exit_handler = joined.ending, joined.job, joined.exit_handler
         self._rounds: Rounds | None = None  # until the script attaches its model
         self._has_open_metrics = False
         self._exportable: Any = None
-        message = read_welcome() if wire is None else self._connection.receive()[0]
-        if message["op"] == "stop":
-            ending.is_over = True
-            sys.exit()
+        message = joined.welcome
         if "client" not in message:
             raise RuntimeError("set problem.isolate: true, so that each client has a process")
         self.client = message["client"]
@@ -107,7 +101,7 @@ class Joined:
         self.seed = int(message["seed"])
         self.args = message.get("args") or {}
         self.local = self._local = message.get("local") or {}
-        self._rules = semantics.read_rules(message)
+        self._rules = joined.rules
         self._is_unlimited = bool(message.get("unlimited"))
         self._deciding_metrics: list[str] = message.get("deciding_metrics") or []
         self._budget = read_budget(message)

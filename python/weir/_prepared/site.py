@@ -12,21 +12,20 @@ from pathlib import Path
 from typing import Any
 
 from weir._prepared.alone import select_finite
-from weir._protocol import semantics
 from weir._protocol.connection import Connection
 from weir._protocol.launch import find_process_group, open_channels, refuse, start_process
 from weir._protocol.notices import UnsupportedError
-from weir._script.ending import Ending
 from weir._script.exits import ExitHandler
-from weir._script.job import Job
+from weir._script.handshake import Handshake
 
 RESULT_FILE = "weir-script.json"
 """What a script has come to, in its site's folder: trainer/PROTOCOL.md."""
 
 
-class Site:
+class Site(Handshake):
     """One client of a run, from the call of `prepare` on."""
 
+    exit_handler: _PreparedExit
     _has_joined = False
 
     def __init__(self) -> None:
@@ -34,25 +33,19 @@ class Site:
             raise UnsupportedError("weir.prepare was called twice: for stages, use weir.join")
         Site._has_joined = True
         launch = start_process("")
-        if launch.count > 1 or find_process_group() is not None:
+        group = find_process_group()
+        if launch.count > 1 or (group is not None and group.get_world_size() > 1):
             refuse(
                 "weir.prepare serves one process with one GPU: start the script without torchrun, "
-                "and give the machine slots in a host file. For several ranks, use weir.join"
+                "or with --nproc_per_node=1, and give the machine slots in a host file. "
+                "For several ranks, use weir.join"
             )
-        self.connection = Connection(*open_channels(launch))
-        self.ending = ending = Ending()
-        self.job = Job(launch, True, lambda: ending.is_over)
-        self.exit_handler = _PreparedExit(self.connection, self.job, ending)
-        self.welcome = self.connection.receive()[0]
-        if self.welcome["op"] == "stop":
-            ending.is_over = True
-            raise SystemExit
+        super().__init__(Connection(*open_channels(launch)), launch, _PreparedExit)
         if not self.welcome.get("prepared"):
             raise UnsupportedError(
                 "weir.prepare: start the script with weir run, or set problem.prepared: true"
             )
         self.client: int = self.welcome["client"]
-        self.rules = semantics.read_rules(self.welcome)
         self.folder = Path(os.environ["WEIR_FOLDER"])
         """For this client's own checkpoints. It survives restarts."""
         self.folder.mkdir(parents=True, exist_ok=True)
