@@ -4,41 +4,52 @@ from __future__ import annotations
 
 import dis
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
 from types import FrameType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NoReturn
 
-from weir._prepared.alone import AloneRecord
+from weir._prepared.alone_loop import AloneLoop
 from weir._prepared.site import Site
 from weir._protocol.launch import is_in_run
+from weir._protocol.notices import UnsupportedError
 
-if TYPE_CHECKING:  # it imports torch
+if TYPE_CHECKING:  # they import torch
+    from weir._prepared.epoch_loop import EpochLoop
     from weir._prepared.loop import Loop
+    from weir._prepared.loop080 import Loop080
 
 
 def prepare(
-    model: Any, optimizer: Any, loader: Any, *schedulers: Any, keep: Sequence[Any] = ()
+    model: Any,
+    optimizer: Any,
+    loader: Any = None,
+    *schedulers: Any,
+    keep: Sequence[Any] = (),
+    ema: Any = None,
 ) -> Loader:
     """Prepares a training loop for `weir run`. Without that command, the script trains as before.
 
     Args:
-        model: The torch module, on its device.
-        optimizer: Its torch optimiser.
-        loader: The DataLoader of all training data. It must shuffle.
-        *schedulers: All learning rate schedulers of the optimiser.
-        keep: What survives a restart, besides the optimiser, the schedulers and the position in the
-            data: names of variables of the function that has the loop, dicts, and objects.
+        model: The torch module, on its device; or a list of modules.
+        optimizer: Its torch optimiser, or a list of optimisers. The last one's steps are counted.
+        loader: The DataLoader of all training data, or a list of batches. A script that draws its
+            batches itself passes none, and loops with `range`.
+        *schedulers: All learning rate schedulers of the optimisers.
+        keep: What survives a restart, besides the optimisers, the schedulers and the position in
+            the data: names of variables of the function that has the loop, dicts, and objects.
+        ema: A moving average of the model that the script updates: a module, or a list of tensors.
 
     Returns:
         The loader to train from.
 
     """
     if not is_in_run():
-        return Loader(loader, None)
+        return Loader(loader, None, optimizer)
     site = Site()  # first, so that weir learns of any error
     from weir._prepared.loop import Loop
 
-    return Loader(loader, Loop(site, model, optimizer, loader, schedulers, keep))
+    return Loader(loader, Loop(site, model, optimizer, loader, schedulers, keep, ema))
 
 
 class Loader:
@@ -48,43 +59,99 @@ class Loader:
     model is the global one. Its other attributes are those of the DataLoader.
     """
 
-    def __init__(self, loader: Any, loop: Loop | None) -> None:
+    step: int
+    """The number, from 0, that the present batch's optimiser step has in the script alone."""
+    batch: int
+    """The number, from 0, that the present batch has within its epoch in the script alone."""
+    machine: int
+    """The number of this machine, from 0. Add it to the seed of a generator of your own."""
+
+    def __init__(self, loader: Any, loop: Loop | None, optimizer: Any = None) -> None:
         """Wraps a DataLoader. Use `weir.prepare` instead of calling this.
 
         Args:
             loader: The DataLoader.
             loop: The script's part in a run, or None if it trains alone.
+            optimizer: The optimisers of a script that trains alone.
 
         """
-        self._loader, self._loop, self._alone = loader, loop, AloneRecord()
+        self._loader, self._loop, self._alone = loader, loop, AloneLoop(loader, optimizer)
+        self._epochs: EpochLoop | Loop080 | None = None
 
-    def epochs(self, count: int) -> Iterator[int]:
+    def epochs(self, count: int, stop: int | None = None, *, every: int = 0) -> Iterator[int]:
         """Yields the numbers of the epochs, like `range`. A `break` ends the whole run.
 
         A script that starts again, or joins later, begins at the run's present epoch.
 
         Args:
-            count: The number of epochs.
+            count: The number of epochs; or the first number, if there is a `stop`.
+            stop: The number after the last one.
+            every: The steps between two validations within the epochs. It has the effect that it
+                has in `range`, on the numbers in `step`.
 
         """
-        if self._loop is None:
-            return self._record_alone(iter(range(count)))
-        return self._end_at_break(self._loop.run_epochs(count, sys._getframe(1)))
+        numbers, loop, frame = _to_range(count, stop), self._loop, sys._getframe(1)
+        if loop is None:
+            return self._alone.run_epochs(numbers)
+        from weir._prepared.epoch_loop import EpochLoop
+        from weir._prepared.loop080 import Loop080
 
-    def steps(self, count: int, *, every: int = 0) -> Iterator[tuple[int, Any]]:
-        """Yields each step's number, from 0, with its batch. The data repeats as often as needed.
+        if loop.is_counted:
+            self._epochs = EpochLoop(loop, numbers, every)
+            return _watch_break(self._epochs.run(frame), loop.stop_early)
+        if numbers.start or every:
+            _refuse_in_older_run("loader.epochs with a start or every")
+        self._epochs = Loop080(loop)
+        return _watch_break(self._epochs.run_epochs(len(numbers), frame), loop.stop_early)
 
-        In a run, a machine takes only some of the steps. Each iteration must step the optimiser.
+    def range(self, start: int, stop: int | None = None, *, every: int = 0) -> Iterator[int]:
+        """Yields the numbers of the steps, like `range`, and leaves the data to the script.
+
+        In a run, a machine gets only some of the numbers. An iteration steps the optimiser.
 
         Args:
-            count: The number of steps.
-            every: The steps between two validations. After the optimiser's step, the model is the
-                global one if `(step + 1) % every == 0`, and in the last iteration.
+            start: The first number; or the number of steps, if there is no `stop`.
+            stop: The number after the last one.
+            every: The steps between two validations. Where `step % every == 0` or
+                `(step + 1) % every == 0`, and in the last iteration, the model is the global one,
+                and the optimiser's step has no effect. These numbers are never skipped.
 
         """
-        if self._loop is None:
-            return self._record_alone(zip(range(count), _repeat(self._loader), strict=False))
-        return self._end_at_break(self._loop.run_steps(count, every, sys._getframe(1)))
+        numbers, loop = _to_range(start, stop), self._loop
+        if loop is None:
+            return self._alone.run_steps(numbers)
+        from weir._prepared.step_loop import StepLoop
+
+        if not loop.is_counted:
+            _refuse_in_older_run("loader.range")
+        steps = StepLoop(loop, "range", numbers, every).run(sys._getframe(1))
+        return _watch_break(steps, loop.stop_early)
+
+    def steps(
+        self, count: int, stop: int | None = None, *, every: int = 0
+    ) -> Iterator[tuple[int, Any]]:
+        """Yields the numbers of `range`, each with a batch. The data repeats as often as needed.
+
+        Args:
+            count: The number of steps; or the first number, if there is a `stop`.
+            stop: The number after the last one.
+            every: The steps between two validations, as for `range`.
+
+        """
+        numbers, loop, frame = _to_range(count, stop), self._loop, sys._getframe(1)
+        if loop is None:
+            return _add_batches(self._alone.run_steps(numbers), _repeat(self._alone))
+        from weir._prepared.loop080 import Loop080
+        from weir._prepared.step_loop import StepLoop
+
+        loop.count_batches("steps")
+        if numbers.start == 0 and (every == 2 or not loop.is_counted):
+            steps = Loop080(loop).run_steps(len(numbers), every, frame)
+        elif loop.is_counted:
+            steps = StepLoop(loop, "steps", numbers, every).run(frame)
+        else:
+            _refuse_in_older_run("loader.steps with a start")
+        return _watch_break(_add_batches(steps, loop.batches), loop.stop_early)
 
     def report(self, **metrics: Any) -> None:
         """Gives the run the results of a validation, and with them its best model.
@@ -94,34 +161,53 @@ class Loader:
 
         """
         numbers = {name: float(value) for name, value in metrics.items() if value is not None}
-        (self._alone if self._loop is None else self._loop.timeline).report(numbers)
+        (self._alone.record if self._loop is None else self._loop.timeline).report(numbers)
 
     def __iter__(self) -> Iterator[Any]:
-        return iter(self._loader) if self._loop is None else self._loop.iterate()
+        if self._loop is None:
+            return iter(self._alone)
+        self._loop.taken_batches = None
+        if self._epochs is None or not self._epochs.awaits_batches:  # as for a validation
+            plain: Iterator[Any] = iter(self._loader)
+            return plain
+        return _watch_break(self._epochs.yield_epoch(), self._epochs.leave_epoch)
 
     def __len__(self) -> int:
         """Returns the batches of an epoch, or after its loop those that this machine took."""
-        taken = None if self._loop is None else self._loop.taken_batches
-        return len(self._loader) if taken is None else taken
+        loop = self._loop
+        if loop is None or loop.taken_batches is None or loop.schedulers.is_stepping:
+            return len(self._loader)
+        return loop.taken_batches
 
     def __getattr__(self, name: str) -> Any:
-        return getattr(object.__getattribute__(self, "_loader"), name)
+        loader = object.__getattribute__(self, "_loader")
+        if name not in ("step", "batch", "machine") or hasattr(loader, name):
+            return getattr(loader, name)
+        return getattr(self._alone, name) if self._loop is None else self._loop.tell(name)
 
-    def _record_alone(self, items: Iterator[Any]) -> Iterator[Any]:
-        self._alone.begin()
-        try:
-            yield from items
-        finally:
-            self._alone.end()
 
-    def _end_at_break(self, items: Iterator[Any]) -> Iterator[Any]:
-        """Tells weir of a `break` at once. If that is not certain, the script's exit does."""
-        try:
-            yield from items
-        except GeneratorExit:  # an exception closes the loop's iterator too
-            if self._loop is not None and _is_leaving_loop(sys._getframe().f_back):
-                self._loop.stop_early()
-            raise
+def _to_range(start: int, stop: int | None) -> range:
+    return range(start) if stop is None else range(start, stop)
+
+
+def _refuse_in_older_run(what: str) -> NoReturn:
+    raise UnsupportedError(f"{what} needs a run that weir 0.9.0 or later has begun: start one")
+
+
+def _add_batches(steps: Iterator[int], batches: Iterator[Any]) -> Iterator[tuple[int, Any]]:
+    with closing(steps):  # type: ignore[type-var]
+        for step in steps:
+            yield step, next(batches)
+
+
+def _watch_break(items: Iterator[Any], on_break: Callable[[], None]) -> Iterator[Any]:
+    """Tells weir of a `break` at once. If that is not certain, the script's exit does."""
+    try:
+        yield from items
+    except GeneratorExit:  # an exception closes the loop's iterator too
+        if _is_leaving_loop(sys._getframe().f_back):
+            on_break()
+        raise
 
 
 def _repeat(loader: Any) -> Iterator[Any]:

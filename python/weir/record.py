@@ -97,13 +97,18 @@ class Record:
         build the module as the script did, with its pretrained weights and its adapters.
 
         Args:
-            model: The torch module.
+            model: The torch module, or the list of modules that `weir.prepare` got.
             which: `"final"`, `"best"`, or a version number.
 
         """
+        import torch
+
         from weir._torch.parallel import unwrap
 
-        module, saved = unwrap(model), self.state_dict(which)
+        whole = (
+            torch.nn.ModuleList(map(unwrap, model)) if isinstance(model, list | tuple) else model
+        )
+        module, saved = unwrap(whole), self.state_dict(which)
         if unknown := saved.keys() - module.state_dict().keys():
             raise ValueError(
                 f"the model lacks {len(unknown)} of the run's {len(saved)} tensors, such as "

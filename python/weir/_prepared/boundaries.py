@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 
 class Boundaries(NamedTuple):
@@ -13,23 +13,42 @@ class Boundaries(NamedTuple):
     in_epoch: int = 0
     intervals: tuple[int, ...] = ()
     counts_batches: bool = False
+    first: int = 0
+    """The number that the script gives its first epoch, or without epochs its first step."""
 
-    def with_length(self, steps: int) -> Boundaries:
-        """Returns the boundaries in steps, once it is known how many the script has."""
+    def describe(self) -> dict[str, Any]:
+        """Returns the fields for weir. Those that release 0.8.0 lacks are sent only if needed."""
+        return {name: x for name, x in self._asdict().items() if name != "first" or x}
+
+    def with_length(self, steps: int, epoch: int = 0) -> Boundaries:
+        """Returns the boundaries of the run, which may have begun before a script that resumes.
+
+        Args:
+            steps: The run's length.
+            epoch: The steps of its epochs. Runs of release 0.8.0 do not state them.
+
+        """
+        if not self.epoch:
+            return self._replace(steps=steps, first=self.first + self.steps - steps)
         if not self.counts_batches:
             return self
-        return Boundaries(steps, steps // (self.steps // self.epoch))
+        own_epochs = self.steps // self.epoch
+        epoch = epoch or steps // own_epochs
+        first = self.first + own_epochs - steps // epoch
+        return Boundaries(steps, epoch, 0, self.intervals, first=first)
 
     def with_accumulation(self, batches: int) -> Boundaries:
-        """Returns the boundaries in steps, once it is known how many batches a step takes."""
+        """Returns the boundaries in steps of so many batches, as problem.Timeline.InSteps does."""
         if not self.counts_batches:
             return self
-        return self.with_length(self.steps // self.epoch * max(1, self.epoch // batches))
+        epoch = -(-self.epoch // batches) if self.intervals else max(1, self.epoch // batches)
+        return self.with_length(self.steps // self.epoch * epoch)
 
     def find_next(self, position: int) -> int:
         """Returns the first boundary after a position, and at most the last one."""
+        number = position if self.epoch else position + self.first
         intervals = filter(None, (self.epoch, *self.intervals))
-        found = [self.steps, *((position // n + 1) * n for n in intervals)]
+        found = [self.steps, *(position + n - number % n for n in intervals)]
         if self.in_epoch:
             found.append(position + self.in_epoch - position % self.epoch % self.in_epoch)
         return min(found)

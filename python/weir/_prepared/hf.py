@@ -13,10 +13,11 @@ import transformers
 
 from weir._prepared.alone import AloneRecord
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import open_batches
-from weir._prepared.data_description import describe_data
+from weir._prepared.data import open_site_batches
+from weir._prepared.data_description import describe_trainer_data
 from weir._prepared.kept import adapt_kept
 from weir._prepared.output_folders import TransformersOutput
+from weir._prepared.placement import place_trainer
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
 from weir._prepared.timeline import Timeline
@@ -34,6 +35,7 @@ PRIVATE_METHODS = {
 """The methods that are replaced, with the parameters that are used."""
 
 _ENDLESS_STEPS = 2**40  # of a trainer's epoch, which the timeline ends
+_STEP_HOOKS = ("on_step_begin", "on_pre_optimizer_step", "on_optimizer_step", "on_step_end")
 _BEST_FIELDS = ("best_metric", "best_global_step", "best_model_checkpoint", "log_history")
 
 
@@ -51,10 +53,14 @@ def require_known_trainer(trainer: Any) -> None:
     unsupported = {
         "DeepSpeed and FSDP": trainer.is_deepspeed_enabled or trainer.is_fsdp_enabled,
         "auto_find_batch_size": args.auto_find_batch_size,
-        "push_to_hub, with which every machine would publish": args.push_to_hub,
         "a trainer with a loop of its own": type(trainer)._inner_training_loop
         is not transformers.Trainer._inner_training_loop,
     }
+    if args.push_to_hub:
+        raise UnsupportedError(
+            "weir.hf.prepare does not support push_to_hub, with which every machine would publish: "
+            "switch it off, and publish the model after weir run"
+        )
     for what in (what for what, is_used in unsupported.items() if is_used):
         raise UnsupportedError(f"weir.hf.prepare does not support {what}: use weir.hf.Callback")
 
@@ -85,22 +91,24 @@ class TimelineCallback(transformers.TrainerCallback):
             raise UnsupportedError(
                 "weir.hf.prepare restores the trainer itself: pass no resume_from_checkpoint"
             )
-        data, optimizer = describe_data(loader), unwrap_optimizer(trainer.optimizer)
-        self._batches = open_batches(loader, self._site.client)
+        data, optimizer = (
+            describe_trainer_data(loader, "weir.hf"),
+            unwrap_optimizer(trainer.optimizer),
+        )
+        self._batches = open_site_batches(loader, self._site)
         accumulated = args.gradient_accumulation_steps
         self._epoch_steps = -(-len(loader) // accumulated)
         self._last_step_batches = (len(loader) - 1) % accumulated + 1
         schedulers = TimelineSchedulers(optimizer, [unwrap_scheduler(trainer.lr_scheduler)], {})
-        self._timeline = Timeline(
-            self._site, trainer.model, schedulers, self._batches, optimizer=optimizer
-        )
+        self._timeline = Timeline(self._site, trainer.model, schedulers, self._batches)
         intervals = [state.eval_steps] if args.eval_strategy == "steps" else []
         intervals += [state.save_steps] if args.save_strategy == "steps" else []
         boundaries = Boundaries(state.max_steps, self._epoch_steps, 0, (*filter(None, intervals),))
         scaler = trainer.accelerator.scaler
         keep = [_TrainerState(trainer), *([scaler] if scaler else []), *self._keep]
-        exchange = self.timeline.start(boundaries, data, keep, metrics=self._metrics)
-        exchange.requests.tokenizer = getattr(trainer, "processing_class", None)
+        placement = place_trainer(schedulers, self._site.rules, has_hooks=_has_step_hooks(trainer))
+        started = self.timeline.start(boundaries, data, keep, placement, metrics=self._metrics)
+        started.requests.tokenizer = getattr(trainer, "processing_class", None)
         self._output = TransformersOutput(self._site, trainer)
 
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
@@ -177,6 +185,14 @@ class TimelineCallback(transformers.TrainerCallback):
             return type(self._trainer)._finalize_training(self._trainer, *args, **named)
         finally:
             self._output.restore()
+
+
+def _has_step_hooks(trainer: Any) -> bool:
+    """Returns whether code besides the library's and weir's runs at each step."""
+    callbacks = trainer.callback_handler.callbacks
+    hooks = [getattr(type(callback), name, None) for callback in callbacks for name in _STEP_HOOKS]
+    modules = (getattr(hook, "__module__", "") for hook in hooks if hook is not None)
+    return any(not name.startswith(("transformers.", "weir.")) for name in modules)
 
 
 class _TrainerState:

@@ -12,16 +12,19 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from weir._prepared.alone import AloneRecord
+from weir._prepared.average import MovingAverage, find_averages
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import open_batches
-from weir._prepared.data_description import describe_data
+from weir._prepared.data import open_site_batches
+from weir._prepared.data_description import describe_trainer_data
 from weir._prepared.kept import adapt_kept
 from weir._prepared.output_folders import LightningOutput
+from weir._prepared.placement import place_trainer
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
 from weir._prepared.timeline import Timeline
+from weir._protocol import semantics
 from weir._protocol.checks import check
-from weir._protocol.notices import UnsupportedError
+from weir._protocol.notices import UnsupportedError, warn
 from weir._script.validation import name_columns, name_metric
 
 PRIVATE_FIELDS = (
@@ -31,6 +34,7 @@ PRIVATE_FIELDS = (
     "fit_loop.epoch_loop._should_check_val_fx",
     "fit_loop.epoch_loop.batch_progress.is_last_batch",
     "fit_loop.epoch_loop.automatic_optimization.optim_progress.optimizer.step.total.completed",
+    "fit_loop.epoch_loop._batches_that_stepped",
     "_logger_connector._first_loop_iter",
     "_default_root_dir",
 )
@@ -72,17 +76,23 @@ class TimelineHooks:
             trainer.lr_scheduler_configs,
         )
         loader = loop._combined_loader.flattened[0]
-        data, boundaries = describe_data(loader), _find_boundaries(trainer)
-        batches = open_batches(loader, self._site.client, loop._combined_loader)
+        data, boundaries = (
+            describe_trainer_data(loader, "weir.lightning"),
+            _find_boundaries(trainer),
+        )
+        batches = open_site_batches(loader, self._site, loop._combined_loader)
         batches._length = trainer.num_training_batches
         by_epoch = [c for c in configs if c.interval == "epoch" and not c.reduce_on_plateau]
         schedulers = TimelineSchedulers(
             optimizer, [c.scheduler for c in configs], {c.scheduler: c.frequency for c in by_epoch}
         )
-        timeline = Timeline(self._site, module, schedulers, batches, optimizer=optimizer)
+        timeline = Timeline(
+            self._site, module, schedulers, batches, _find_averages(trainer, module, self._site)
+        )
         self._fetcher = _Fetcher(trainer, timeline, batches)
         keep = [_CallbackStates(trainer), trainer.precision_plugin, *self._keep]
-        timeline.start(boundaries, data, keep, metrics=_find_monitored_metric(trainer))
+        placement = place_trainer(schedulers, self._site.rules, has_hooks=True)
+        timeline.start(boundaries, data, keep, placement, metrics=_find_monitored_metric(trainer))
 
     def on_train_epoch_start(self, trainer: Any, module: Any) -> None:
         """Runs before the other callbacks and the module, which read the epoch."""
@@ -100,6 +110,17 @@ class TimelineHooks:
             self._fetcher.timeline.report(_read_validation(trainer))
         else:
             self.on_test_end(trainer, module)
+
+    def on_save_checkpoint(self, *_: Any) -> None:
+        """Names a checkpoint that does not hold a global model."""
+        timeline = self._fetcher and self._fetcher.timeline
+        if timeline and not (timeline.is_at_boundary or timeline.has_ended):
+            warn(
+                "own_model",
+                "the trainer saves a checkpoint within a round, where the model is this machine's "
+                "own: use every_n_train_steps in place of train_time_interval",
+                "saves",
+            )
 
     def on_test_end(self, trainer: Any, module: Any) -> None:
         """Notes an evaluation after training."""
@@ -145,6 +166,7 @@ class _Fetcher:
             timeline.begin_step()
             self._step = timeline.step
             self._set_counters(self._step, self._step // epoch)
+            self._loop.epoch_loop._batches_that_stepped = self._step  # the loggers' step
             first = self._loop.epoch_loop.batch_progress.current.ready
             self._batches_left = min(
                 trainer.accumulate_grad_batches, trainer.num_training_batches - first
@@ -273,6 +295,23 @@ def _check_trainer(trainer: Any, module: Any) -> None:
         unsupported[name] = name in callbacks
     for what in (what for what, is_used in unsupported.items() if is_used):
         raise UnsupportedError(f"weir.lightning.prepare does not support {what}: {_USE_CALLBACK}")
+
+
+def _find_averages(trainer: Any, module: Any, site: Site) -> list[MovingAverage]:
+    """Returns the average of a `WeightAveraging`, which the trainer validates and saves."""
+    callbacks = (c for c in trainer.callbacks if _has_base(c, "WeightAveraging"))
+    if (callback := next(callbacks, None)) is None or site.rules not in semantics.COUNTED_SCRIPTS:
+        return []
+    warn(
+        "metrics_of_average",
+        f"{type(callback).__name__} validates the average of the weights, which weir's own model "
+        "files lack: load the trainer's checkpoint to get the reported metrics",
+    )
+    return find_averages(module, callback._average_model.module)
+
+
+def _has_base(item: Any, name: str) -> bool:
+    return any(base.__name__ == name for base in type(item).__mro__)
 
 
 def _find_boundaries(trainer: Any) -> Boundaries:

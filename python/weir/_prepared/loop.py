@@ -1,26 +1,36 @@
-"""Drives the timeline from the loader of a script that has its own loop."""
+"""Connects a script that has its own loop to its timeline."""
 
 from __future__ import annotations
 
+import contextlib
 import operator
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Sized
 from types import FrameType
 from typing import Any
 
+import torch
+
+from weir._prepared.average import find_averages
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import open_batches
+from weir._prepared.data import open_site_batches
 from weir._prepared.data_description import describe_data
+from weir._prepared.habits import OwnModelWatch
 from weir._prepared.kept import adapt_kept
+from weir._prepared.placement import Placement
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
 from weir._prepared.timeline import Timeline
-from weir._protocol.notices import UnsupportedError, warn
+from weir._protocol import semantics
+from weir._protocol.notices import UnsupportedError
 from weir._script.optimizers import unwrap_optimizer
 from weir._script.schedulers import unwrap_scheduler
+from weir._torch.parallel import unwrap
+
+_MIN_EVERY = 3  # two numbers in each interval are those of dry iterations
 
 
 class Loop:
-    """Yields batches for whole steps, so that no round ends amid an accumulation."""
+    """What the loops over epochs and over steps share: the script's objects, its start and end."""
 
     def __init__(
         self,
@@ -30,170 +40,200 @@ class Loop:
         loader: Any,
         schedulers: Sequence[Any],
         keep: Sequence[Any],
+        ema: Any,
     ) -> None:
-        optimizer = unwrap_optimizer(optimizer)
-        given = [unwrap_scheduler(s) for s in schedulers if s is not None]
-        _check_arguments(model, optimizer, given)
+        self.site, self.loader, self._keep = site, loader, keep
+        self.is_counted = site.rules in semantics.COUNTED_SCRIPTS
+        """False in a run of release 0.8.0."""
+        self.step = self.batch = 0
+        """The numbers that the present batch has in the script alone."""
+        self._is_batch_told = False
         self.taken_batches: int | None = None
         """Those of the epoch that has just ended."""
-        self._site, self._loader, self._keep = site, loader, keep
-        self._data = describe_data(loader)
-        self._batches = open_batches(loader, site.client)
-        self._schedulers = TimelineSchedulers(optimizer, given)
-        self.timeline = Timeline(site, model, self._schedulers, self._batches, optimizer=optimizer)
-        self._is_in_epoch = False
-        self._last_steps = _LastSteps(self._schedulers)
+        self._model = model = _join_models(model)
+        optimizers = [unwrap_optimizer(o) for o in _to_list(optimizer)]
+        given = [unwrap_scheduler(s) for item in schedulers for s in _to_list(item)]
+        _check_arguments(model, optimizers, given)
+        self._buffers: list[tuple[torch.Tensor, torch.Tensor]] = []  # before a dry iteration
+        self._data = _describe_batches(loader)
+        self.batches = open_site_batches(() if loader is None else loader, site)
+        self.schedulers = TimelineSchedulers(optimizers, given)
+        self.averages = find_averages(model, ema)
+        self.timeline = Timeline(site, model, self.schedulers, self.batches, self.averages)
+        self.own_model = OwnModelWatch(model, self.timeline.hooks)
+        if self.is_counted:
+            self.schedulers.adopt_later_scheduler()
 
-    def run_epochs(self, count: int, frame: FrameType) -> Iterator[int]:
-        """Yields the epoch that the run is in, until it ends."""
-        timeline, batches = self.timeline, len(self._loader)
-        steps = _require_positive("loader.epochs", count) * _require_positive(
-            "len(loader)", batches
-        )
-        self._start(Boundaries(steps, batches, counts_batches=True), frame, can_skip=False)
-        while timeline.begin_stretch():
-            self._is_in_epoch, self.taken_batches = True, None
-            yield (timeline.boundary - 1) // timeline.boundaries.epoch
-            self._require_boundary()
-
-    def run_steps(self, count: int, every: int, frame: FrameType) -> Iterator[tuple[int, Any]]:
-        """Yields this machine's steps with their batches."""
-        timeline = self.timeline
-        if operator.index(every) < 0 or every == 1:
-            raise UnsupportedError(f"loader.steps: every is {every}: must be at least 2")
-        intervals = (int(every),) if every else ()
-        self._start(
-            Boundaries(_require_positive("loader.steps", count), intervals=intervals), frame
-        )
-        while timeline.begin_stretch():
-            timeline.begin_step()
-            before, is_last = timeline.steps.count, timeline.is_last_step
-            # The rest of this iteration validates, so the exchange cannot wait for its end.
-            timeline.steps.on_step = timeline.end_step if is_last else lambda: None
-            yield timeline.step, next(self._batches)
-            if timeline.steps.count != before + 1:
-                raise UnsupportedError(
-                    "loader.steps: each iteration must step the optimiser once: for gradient "
-                    "accumulation, use loader.epochs"
-                )
-            timeline.end_iteration()
-            if not is_last:
-                timeline.end_step()
-
-    def iterate(self) -> Iterator[Any]:
-        """Returns the epoch's batches. Outside of training they are those of the plain loader."""
-        self.taken_batches = None
-        return self._yield_epoch() if self._is_in_epoch else iter(self._loader)
-
-    def stop_early(self) -> None:
-        """Ends the run after a `break`. Python would ignore an exception here."""
-        try:
-            self._end_training()
-        except UnsupportedError as error:
-            self._site.connection.send_error(0, error)
-        except SystemExit:  # weir has interrupted the run meanwhile, and ends this process
-            pass
-
-    def _start(self, boundaries: Boundaries, frame: FrameType, *, can_skip: bool = True) -> None:
-        keep = [self._last_steps, *adapt_kept(self._keep, frame)]
+    def start(
+        self,
+        boundaries: Boundaries,
+        frame: FrameType,
+        placement: Placement,
+        own_state: Sequence[Any] = (),
+        *,
+        can_skip: bool = True,
+    ) -> None:
+        """Describes the script to weir. `frame` has the variables that `keep` names."""
+        keep = [*own_state, *adapt_kept(self._keep, frame)]
         self.timeline.start(
-            boundaries, self._data, keep, keeps_variables=bool(self._keep), can_skip=can_skip
+            boundaries,
+            self._data,
+            keep,
+            placement,
+            keeps_variables=bool(self._keep),
+            can_skip=can_skip,
         )
-        self._site.exit_handler.end_training = self._end_training
+        self.site.exit_handler.end_training = self._end_training
 
-    def _end_training(self) -> None:
-        if self.timeline.steps.is_active and not self.timeline.is_over:
-            self._require_boundary()
-        self.timeline.end_training()
+    def tell(self, name: str) -> int:
+        """Returns `step`, `batch` or `machine`. A script that knows its step may set its rate."""
+        if name == "machine":
+            return self.site.client
+        if not self.is_counted:
+            raise UnsupportedError(f"loader.{name} needs a run that weir 0.9.0 or later has begun")
+        self.schedulers.own_rates.is_told = True
+        if name == "step":
+            return self.step
+        self._is_batch_told = True
+        return self.batch
 
-    def _require_boundary(self) -> None:
-        if not self.timeline.is_at_boundary:
+    @property
+    def needs_whole_length(self) -> bool:
+        """Whether the script may compute its rate from `len(loader)` within an epoch."""
+        return self._is_batch_told or self.schedulers.own_rates.is_in_use
+
+    def count_batches(self, form: str) -> int:
+        """Returns the length of the loader, which a form of the loop needs."""
+        if self.loader is None:
+            raise UnsupportedError(
+                f"loader.{form} needs a loader: pass it to weir.prepare, or loop with loader.range"
+            )
+        return require_positive("len(loader)", len(self.loader))
+
+    @contextlib.contextmanager
+    def run_dry_iteration(self, *, is_validation: bool) -> Iterator[None]:
+        """Encloses an iteration that changes neither the model nor the position in the data."""
+        steps, schedulers = self.timeline.steps, self.schedulers
+        data = self.batches.state_dict()
+        self._buffers = [(buffer, buffer.clone()) for buffer in self._model.buffers()]
+        was_validating, schedulers.is_validating = schedulers.is_validating, is_validation
+        steps.is_dry, steps.on_step = True, self.restore_buffers
+        schedulers.begin_dry_iteration()
+        try:
+            yield
+        finally:  # the script may leave its loop here
+            schedulers.end_dry_iteration()
+            steps.is_dry, steps.on_step = False, lambda: None
+            schedulers.is_validating = was_validating
+            self.restore_buffers()
+            self._buffers = []
+        for average in self.averages:
+            average.ignore_updates()
+        if self.batches.position != data["position"] or self.batches.epoch != data["epoch"]:
+            self.batches.load_state_dict(data)
+
+    def restore_buffers(self) -> None:
+        """Undoes what a dry iteration's forward passes have done, as to BatchNorm's statistics."""
+        for buffer, before in self._buffers:
+            if buffer.shape == before.shape and not torch.equal(buffer, before):
+                buffer.data.copy_(before)
+
+    def require_boundary(self) -> None:
+        """Refuses a script that has left a loop where its model is not the global one."""
+        timeline = self.timeline
+        if not (timeline.is_at_boundary or timeline.has_ended or self.schedulers.ignores_calls):
             raise UnsupportedError(
                 "weir.prepare: the script has left its loop amid the steps, where the model and "
                 "the count are this machine's own: stop after an epoch. For a limit of steps, "
                 "loop with `for step, batch in loader.steps(n)`"
             )
 
-    def _yield_epoch(self) -> Iterator[Any]:
-        timeline, taken, first_step_batches = self.timeline, 0, 0
-        while not timeline.is_at_boundary:
-            timeline.begin_step()
-            before, batches = timeline.steps.count, 0
-            while timeline.steps.count == before:
-                if (batches := batches + 1) > len(self._loader):
-                    raise UnsupportedError(
-                        "weir.prepare: the optimiser has taken no step in a whole epoch: pass the "
-                        "optimiser that the loop steps"
-                    )
-                yield next(self._batches)
-            timeline.end_iteration(batches)
-            taken, first_step_batches = taken + batches, first_step_batches or batches
-            if timeline.is_last_step and not timeline.steps.is_dry:
-                whole_steps = (timeline.boundaries.epoch - 1) * timeline.batches_per_step
-                rest = max(0, len(self._loader) - first_step_batches - whole_steps)
-                self.taken_batches = taken = taken + rest  # a script may step at its last batch
-                yield from self._yield_rest(rest)
-            timeline.end_step()
-        self._is_in_epoch, self.taken_batches = False, taken
+    def stop_early(self) -> None:
+        """Ends the run after a `break`."""
+        with self.report_errors():
+            self._end_training()
 
-    def _yield_rest(self, count: int) -> Iterator[Any]:
-        """Yields the batches of an epoch that do not fill a step. The script decides their fate."""
-        timeline = self.timeline
-        if not count:
-            return
-        before = timeline.steps.count
-        timeline.begin_extra_step()
-        for _ in range(count):
-            yield next(self._batches)
-        self._schedulers.end_iteration(is_extra=True)
-        epoch = timeline.boundary // timeline.boundaries.epoch
-        self._last_steps.record(epoch, has_stepped=timeline.steps.count > before)
+    @contextlib.contextmanager
+    def report_errors(self) -> Iterator[None]:
+        """Encloses code that runs when an iterator is closed, where Python ignores an exception."""
+        try:
+            yield
+        except UnsupportedError as error:
+            self.site.connection.send_error(0, error)
+        except SystemExit:  # weir has interrupted the run meanwhile, and ends this process
+            pass
+
+    def _end_training(self) -> None:
+        if not self.timeline.is_over:
+            self.require_boundary()
+        self.timeline.end_training()
 
 
-class _LastSteps:
-    """Catches up with the steps that a script takes on the last batches of its epochs."""
-
-    def __init__(self, schedulers: TimelineSchedulers) -> None:
-        self._schedulers, self._epoch = schedulers, 0
-
-    def record(self, epoch: int, *, has_stepped: bool) -> None:
-        missed, self._epoch = epoch - self._epoch - 1, epoch
-        if has_stepped and missed > 0 and self._schedulers.all:
-            self._schedulers.step_again(missed)
-            warn(
-                "scheduler_not_caught_up",
-                f"a machine's schedule was {missed} steps late for one epoch: it had missed the "
-                "short steps at the end of earlier epochs",
-                "short steps",
-            )
-
-    def state_dict(self) -> dict[str, int]:
-        return {"epoch": self._epoch}
-
-    def load_state_dict(self, state: dict[str, int]) -> None:
-        self._epoch = state["epoch"]
+def require_positive(name: str, count: int) -> int:
+    """Returns a length that the script has given, or refuses it."""
+    if operator.index(count) < 1:
+        raise UnsupportedError(f"weir.prepare: {name} is {count}: must be at least 1")
+    return operator.index(count)
 
 
-def _check_arguments(model: Any, optimizer: Any, schedulers: Sequence[Any]) -> None:
-    if not (hasattr(model, "named_parameters") and hasattr(optimizer, "param_groups")):
+def check_numbers(form: str, numbers: range, every: int) -> None:
+    """Refuses the arguments of `loader.epochs`, `loader.range` or `loader.steps`."""
+    require_positive(f"the end of loader.{form}", numbers.stop)
+    if numbers.start < 0:
+        raise UnsupportedError(f"loader.{form}: begins at {numbers.start}: must be at least 0")
+    if operator.index(every) and every < _MIN_EVERY:
+        raise UnsupportedError(f"loader.{form}: every is {every}: must be at least {_MIN_EVERY}")
+
+
+def require_work(form: str, numbers: range, timeline: Timeline) -> None:
+    """Refuses an empty loop, unless the script has resumed from a checkpoint of this run."""
+    if not numbers and timeline.position == 0:
         raise UnsupportedError(
-            "weir.prepare takes one torch module, one optimiser, the loader and the schedulers, in "
-            "this order: for several models or optimisers, use weir.join"
+            f"loader.{form}: begins at {numbers.start}, and so has nothing left to train: raise "
+            "its end, or remove the checkpoint from which the script resumes"
         )
-    for scheduler in schedulers:
-        if unwrap_optimizer(getattr(scheduler, "optimizer", None)) is not optimizer:
+
+
+def _to_list(item: Any) -> list[Any]:
+    return [x for x in (item if isinstance(item, list | tuple) else [item]) if x is not None]
+
+
+def _join_models(model: Any) -> Any:
+    is_list = isinstance(model, list | tuple) and all(isinstance(m, torch.nn.Module) for m in model)
+    return torch.nn.ModuleList(map(unwrap, model)) if is_list else model
+
+
+def _describe_batches(loader: Any) -> dict[str, Any]:
+    if loader is None:
+        return {}
+    is_collection = isinstance(loader, Sized) and not hasattr(loader, "dataset")
+    return {"samples": len(loader)} if is_collection else describe_data(loader)
+
+
+def _check_arguments(model: Any, optimizers: Sequence[Any], schedulers: Sequence[Any]) -> None:
+    are_optimizers = optimizers and all(hasattr(o, "param_groups") for o in optimizers)
+    if not (hasattr(model, "named_parameters") and are_optimizers):
+        raise UnsupportedError(
+            "weir.prepare takes the torch module, its optimiser, the loader and the schedulers, in "
+            "this order. For several modules or optimisers, pass lists"
+        )
+    for parameter_name, parameter in model.named_parameters():
+        if torch.nn.parameter.is_lazy(parameter):
+            raise UnsupportedError(
+                f"weir.prepare: {parameter_name} has no shape yet: pass one batch through the "
+                "model before you create the optimiser"
+            )
+    scheduled = [unwrap_optimizer(getattr(s, "optimizer", None)) for s in schedulers]
+    for scheduler, optimizer in zip(schedulers, scheduled, strict=True):
+        if not any(optimizer is own for own in optimizers):
             raise UnsupportedError(
                 f"weir.prepare: the {type(scheduler).__name__} is no scheduler of the optimiser: "
                 "pass other objects in keep=[...]"
             )
-    if not schedulers and any("initial_lr" in group for group in optimizer.param_groups):
+    # An optimiser that is loaded from a checkpoint may have had a scheduler for its warm-up.
+    unscheduled = [o for o in optimizers if not o.state and not any(o is s for s in scheduled)]
+    if any("initial_lr" in group for o in unscheduled for group in o.param_groups):
         raise UnsupportedError(
             "weir.prepare: the optimiser has a scheduler, which weir must move: pass it too, "
             "after the loader"
         )
-
-
-def _require_positive(name: str, count: int) -> int:
-    if operator.index(count) < 1:
-        raise UnsupportedError(f"weir.prepare: {name} is {count}: must be at least 1")
-    return operator.index(count)

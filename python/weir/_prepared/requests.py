@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from weir._prepared.site import Site
+from weir._prepared.unsaved_state import UnsavedStateCheck
 from weir._script.evaluation import Evaluator
 from weir._script.exchange import Exchange
 from weir._script.master_weights import HeldWeights
@@ -37,6 +38,11 @@ class Request(NamedTuple):
         return self.position + int(self.message.get("span", 0))
 
     @property
+    def steps(self) -> int:
+        """The steps that this machine should take in the round."""
+        return int(self.message["steps"])
+
+    @property
     def version(self) -> int:
         """The number of the version."""
         return int(self.message["version"])
@@ -59,7 +65,8 @@ class TimelineRequests:
         self.exchange = Exchange(
             site.connection, self.requests, evaluator, noise, self._kept, has_start=bool(start)
         )
-        self._has_restored = False
+        self._unsaved_state = UnsavedStateCheck(self.module)
+        self._has_restored, self._newest_version = False, -1
 
     def describe(self, timeline: Mapping[str, Any], metrics: Mapping[str, str]) -> None:
         """Sends the model's layout and the script's timeline."""
@@ -92,8 +99,12 @@ class TimelineRequests:
             self._kept.warn_of_replaced_rates("Undo it, or start a new run")
         elif not self._has_restored:
             self._kept.restore(request.state, None)
-        self._has_restored = True
+        self._has_restored, self._newest_version = True, max(self._newest_version, request.version)
         return request
+
+    def has_missed_versions(self) -> bool:
+        """Returns whether the run has gone on without this process, before its final model."""
+        return self.requests.final_version > self._newest_version + 1
 
     def load(self) -> None:
         """Gives the module the version of the open request, or the final model."""
@@ -104,6 +115,7 @@ class TimelineRequests:
     def send_update(self, request: Request, report: Report) -> None:
         """Answers a round with the trained model, and the name of the state that belongs to it."""
         self.exchange.store_model()
+        self._unsaved_state.warn_of_changes()
         self.held_weights.end_round(self._optimizers)
         self.exchange.send_update(report, self.exchange.save_state(request.message["round"]))
 

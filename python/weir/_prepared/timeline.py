@@ -7,25 +7,40 @@ takes a script to its validation when there is nothing to train, or shows which 
 
 from __future__ import annotations
 
+import enum
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import Any
 
 import torch
 
+from weir._prepared.average import MovingAverage
 from weir._prepared.boundaries import Boundaries
+from weir._prepared.data import SiteBatches
+from weir._prepared.habits import OWN_MODEL_ADVICE
+from weir._prepared.placement import Placement
 from weir._prepared.requests import Request, TimelineRequests
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
 from weir._prepared.steps import StepWatch
 from weir._prepared.validations import Validations
+from weir._protocol import semantics
 from weir._protocol.notices import UnsupportedError, warn
+from weir._script.copies import UnnamedAverages
 from weir._script.local_decisions import sample_weights
 from weir._script.losses import Losses
 from weir._script.skipped_steps import SkippedSteps
 from weir.cycle import Cycle
 from weir.trainer import Report
+
+
+class _Phase(enum.Enum):
+    BETWEEN_STRETCHES = enum.auto()
+    TRAINING = enum.auto()
+    VALIDATING = enum.auto()
+    ENDED = enum.auto()
 
 
 @dataclass
@@ -34,28 +49,24 @@ class _Round:
 
     request: Request
     began: float
-    taken: int = 0
+    batches: int = 0
+    first_step_batches: int = 0
     first_step_ended: float = 0.0
 
-    @property
-    def is_last_step(self) -> bool:
-        return bool(self.taken + 1 >= self.request.message["steps"])
+    def count_step(self, batches: int) -> None:
+        self.batches += batches
+        if not self.first_step_batches:
+            self.first_step_batches, self.first_step_ended = batches, time.monotonic()
 
-    @property
-    def position(self) -> int:
-        """Where the next step stands: in the middle of the script's steps that it replaces."""
-        start, span = self.request.position, self.request.end - self.request.position
-        return int(start + (2 * self.taken + 1) * span // (2 * self.request.message["steps"]))
+    def count_steps(self, unit: float) -> int:
+        """Returns the steps so far, in those of the timeline."""
+        return max(1, min(self.request.steps, round(self.batches / unit)))
 
-    def count_step(self) -> None:
-        self.taken += 1
-        self.first_step_ended = self.first_step_ended or time.monotonic()
-
-    def measure_step(self) -> float:
+    def measure_batch(self) -> float:
         """Leaves out the first of several steps, which may have started the loader's workers."""
-        if self.taken == 1:
-            return self.first_step_ended - self.began
-        return (time.monotonic() - self.first_step_ended) / (self.taken - 1)
+        if later := self.batches - self.first_step_batches:
+            return (time.monotonic() - self.first_step_ended) / later
+        return (self.first_step_ended - self.began) / self.batches
 
 
 class Timeline:
@@ -67,35 +78,38 @@ class Timeline:
         model: Any,
         schedulers: TimelineSchedulers,
         batches: Cycle,
-        *,
-        optimizer: Any,
+        averages: Sequence[MovingAverage] = (),
     ) -> None:
-        """Watches the optimiser. `start` begins the run."""
+        """Watches the optimisers. `start` begins the run."""
         self.boundaries = Boundaries(0)
         self.position = 0
         """Of the version that the script validates, or from which its stretch continues."""
-        self.is_at_boundary = False
-        """Whether the model is a global version, for the script to validate."""
         self.batches_per_step = 0
         self.losses = Losses()
-        self.steps = StepWatch(optimizer, model, self._check_step)
-        self._site, self._model, self._optimizer = site, model, optimizer
-        self._schedulers, self._batches = schedulers, batches
+        self.hooks = ExitStack()
+        """Removes what weir has installed in torch, at the end of training."""
+        self.hooks.callback(schedulers.release)
+        self.steps = StepWatch(schedulers.optimizers, model, self._check_step, self.hooks)
+        self._site, self._model, self._schedulers = site, model, schedulers
+        self._batches, self._averages = batches, averages
         self._validations = Validations()
         self._skipped_steps = SkippedSteps(site.client, site.connection.send_findings)
+        self._phase = _Phase.BETWEEN_STRETCHES
+        self._stated = self.boundaries  # as this process has described them
         self._request: Request | None = None
         self._round: _Round | None = None
-        self._target: int | None = None  # a position within the open stretch, before its boundary
+        self._target = 0  # a position within the open stretch, before its boundary
         self._unvalidated = 0  # the end of the last round, in the kept state
         self._data_before_dry_step: dict[str, Any] | None = None
         self._validated_weights: torch.Tensor | None = None
-        self._has_had_stretch = self._is_started = self._has_lost_variables = False
+        self._has_had_stretch = self._has_lost_variables = False
 
     def start(
         self,
         boundaries: Boundaries,
         data: Mapping[str, Any],
         keep: Sequence[Any],
+        placement: Placement,
         *,
         metrics: Mapping[str, str] | None = None,
         keeps_variables: bool = True,
@@ -106,19 +120,25 @@ class Timeline:
         Args:
             boundaries: The script's length and boundaries.
             data: What identifies its data.
-            keep: Objects that survive a restart, besides the optimiser, schedulers and batches.
+            keep: Objects that survive a restart, besides the optimisers, schedulers and batches.
+            placement: Decides for which steps of the script this machine's steps stand.
             metrics: The metric that selects the best model, with its direction.
             keeps_variables: Whether they include the script's best score and patience.
             can_skip: Whether a stretch may end at a later boundary than it has begun for.
 
         """
-        if self._is_started:
+        if self._stated.steps:
             raise UnsupportedError("weir.prepare trains once: for stages, use weir.join")
-        self._is_started, self.boundaries = True, boundaries
+        self._stated = self.boundaries = boundaries
+        self._placement = placement
         self._keeps_variables, self._can_skip = keeps_variables, can_skip
-        own = [*self._schedulers.all, self._schedulers, self._batches, self._validations, self]
-        self._requests = TimelineRequests(self._site, self._model, [self._optimizer], [*own, *keep])
-        self._requests.describe({**boundaries._asdict(), **data}, metrics or {})
+        schedulers = self._schedulers
+        own = [*schedulers.all, schedulers, self._batches, self._validations, self, *self._averages]
+        self._requests = TimelineRequests(
+            self._site, self._model, schedulers.optimizers, [*own, *keep]
+        )
+        self._unnamed_averages = UnnamedAverages(self._requests.module, schedulers.optimizers)
+        self._requests.describe({**boundaries.describe(), **data}, metrics or {})
         self._site.exit_handler.watch_rounds(self, self._site.rules, is_unlimited=True)
         self._site.exit_handler.end_training = self.end_training
         return self._requests
@@ -129,36 +149,46 @@ class Timeline:
         return self._site.ending.is_over
 
     @property
+    def has_ended(self) -> bool:
+        """Whether the script has left its training, so that its steps are its own."""
+        return self._phase is _Phase.ENDED
+
+    @property
+    def is_at_boundary(self) -> bool:
+        """Whether the model is a global version, for the script to validate."""
+        return self._phase is _Phase.VALIDATING
+
+    @property
     def boundary(self) -> int:
         """The position at which the open stretch ends."""
-        return self.boundaries.find_next(self._target or 0)
+        return self.boundaries.find_next(self._target)
 
     @property
     def is_last_step(self) -> bool:
         """Whether the present step should take the script to its boundary."""
         if self._round is None or self.steps.is_dry:
             return self.position >= self.boundary
-        return self._round.is_last_step and self._round.request.end >= self.boundary
+        return self._placement.is_last_step and self._round.request.end >= self.boundary
 
     @property
     def step(self) -> int:
         """The number of the present step, from 0. Only the last one has that before a boundary."""
         if self.is_last_step:
             return self.boundary - 1
-        position = self.position if self._round is None else self._round.position
-        return max(self._target or 0, min(position, self.boundary - 2))
+        position = self.position if self._round is None else self._placement.position
+        return max(self._target, min(position, self.boundary - 2))
 
     def begin_stretch(self) -> bool:
         """Ends a validation, and returns whether another stretch follows."""
-        if self._target is not None and not self.is_at_boundary:
-            return True
+        if self._phase in (_Phase.TRAINING, _Phase.ENDED):
+            return not self.has_ended
         self._end_validation()
         self._await_request()
         if self._request is None and self._has_had_stretch:
             self.end_training()
             return False
         if self._request is None:  # the code after the loop needs the variables of an epoch
-            self.position = min(self._unvalidated or 1, self.boundaries.steps)
+            self.position = min(self._unvalidated or self.boundaries.steps, self.boundaries.steps)
         is_validation_owed = self._request is None or self._is_validation_owed(self.position)
         self._open_stretch(self.position - 1 if is_validation_owed else self.position)
         return True
@@ -168,23 +198,40 @@ class Timeline:
         is_training = self.begin_stretch() and self._request is not None
         if is_training and self.position < self.boundary and self._knows_iteration():
             self._round = self._round or self._begin_round()
-            self._move_schedulers(self._round.position)
+            self._placement.begin_step(self.boundaries)
+            self._enter_epoch()
+            for average in self._averages:
+                average.observe()  # a library updates it after `end_step`
         else:
             if self.steps.count == 0:  # a restarted script would print its initial model's loss
-                self._requests.load()
+                self.show_version()
             self.steps.is_dry, self._data_before_dry_step = True, self._batches.state_dict()
         self._schedulers.begin_iteration()
 
-    def end_iteration(self, batches: int = 1) -> None:
-        """Runs after a step and its schedulers, and before `end_step`."""
-        self._schedulers.end_iteration(is_skipped=self.steps.was_skipped)
+    def show_version(self) -> None:
+        """Gives the script the version of the open request, before the round's first step."""
+        self._load_version()
+        self._validated_weights = None
+        if self._site.rules not in semantics.COUNTED_SCRIPTS or self._request is None:
+            return
+        if self._request.is_round:  # the script may open a loader of its own, and so shuffle
+            self._requests.exchange.begin_steps(int(self._request.message["seed"]) ^ 1)
+
+    def end_iteration(self, *, is_irregular: bool = False, is_skipped: bool = False) -> None:
+        """Runs after a step and its schedulers, and before `end_step`.
+
+        Args:
+            is_irregular: Whether the iteration may step other schedulers than the one before.
+            is_skipped: Whether the script has left out the optimiser's step.
+
+        """
+        is_skipped = is_skipped or self.steps.overflow
+        self._schedulers.end_iteration(is_skipped=is_skipped, is_irregular=is_irregular)
+
+    def set_step_size(self, batches: int) -> None:
+        """Converts a timeline that counts batches, unless weir has said how long the run is."""
         self.batches_per_step = self.batches_per_step or batches
         self.boundaries = self.boundaries.with_accumulation(self.batches_per_step)
-
-    def begin_extra_step(self) -> None:
-        """Runs before the batches that are left over at the end of an epoch."""
-        self._move_schedulers(self.boundary, is_validated=True)
-        self._schedulers.begin_iteration()
 
     def end_step(self) -> None:
         """Exchanges the model if the round is complete. The script may then be at a boundary."""
@@ -200,21 +247,23 @@ class Timeline:
         """Records the metrics of the version that the script validates."""
         if self.is_at_boundary:
             self._validations.report(metrics)
-        elif self.steps.is_active:
+        elif self.has_ended:
+            self._site.record_final(metrics)
+        elif self._round is not None and not self.steps.is_dry:
             warn(
                 "metrics_of_own_model",
                 "loader.report is ignored within an epoch, where the model is this machine's own: "
-                "call it after the loop over the batches",
+                f"call it after the loop over the batches. {OWN_MODEL_ADVICE}",
             )
 
     def end_training(self) -> None:
         """Ends the whole run at the newest version, and leaves that version in the model."""
-        if not self.steps.is_active:
+        if self.has_ended:
             return
-        self.steps.is_active, judged = False, self.position if self.is_at_boundary else None
-        self._schedulers.release()
-        self._end_validation()
-        self._target = self._round = None
+        judged = self.position if self.is_at_boundary else None
+        self.hooks.close()
+        self._end_validation(is_last=True)
+        self._phase, self._target, self._round = _Phase.ENDED, 0, None
         while not self.is_over:
             self._await_request()
             if self._request is not None:
@@ -238,22 +287,27 @@ class Timeline:
     def check_final_model(self) -> None:
         """Does nothing: a checkpoint of this script holds a global model."""
 
-    def state_dict(self) -> dict[str, int]:
+    def state_dict(self) -> dict[str, Any]:
         """Returns what survives a restart."""
-        return {"unvalidated": self._unvalidated, "batches_per_step": self.batches_per_step}
+        state: dict[str, Any] = {"unvalidated": self._unvalidated}
+        if not self.boundaries.counts_batches:
+            state["length"] = self.boundaries.steps, self.boundaries.epoch
+        return state | {"batches_per_step": self.batches_per_step}
 
-    def load_state_dict(self, state: Mapping[str, int]) -> None:
+    def load_state_dict(self, state: Mapping[str, Any]) -> None:
         """Returns to a saved state."""
         self._unvalidated = state["unvalidated"]
-        self.batches_per_step = self.batches_per_step or state["batches_per_step"]
-        if self.batches_per_step:
-            self.boundaries = self.boundaries.with_accumulation(self.batches_per_step)
+        if "length" in state and self.boundaries == self._stated:
+            self.boundaries = self._stated.with_length(*state["length"])
+        if state["batches_per_step"]:
+            self.set_step_size(state["batches_per_step"])
 
     def _check_step(self) -> None:
         if self._round is None and not self.steps.is_dry:
             raise UnsupportedError(
                 "weir.prepare: the script steps its optimiser outside the loader: train within "
-                "`for epoch in loader.epochs(n)`, on `for batch in loader`"
+                "`for epoch in loader.epochs(n)`, on `for batch in loader`. If a wrapper reads "
+                "batches ahead, give prepare that wrapper, or remove it"
             )
         self._schedulers.check_rates()
         self._requests.exchange.check_step()
@@ -262,24 +316,25 @@ class Timeline:
         """Returns whether the schedulers can be put in their place. At the start they are."""
         return self._schedulers.is_known or self.position == 0
 
-    def _move_schedulers(self, position: int, *, is_validated: bool = False) -> None:
-        epoch = 0 if self.boundaries.counts_batches else self.boundaries.epoch
-        self._schedulers.move_to(position, epoch, is_validated=is_validated)
+    def _enter_epoch(self) -> None:
+        if isinstance(self._batches, SiteBatches) and self.boundaries.epoch:
+            epoch = self.position // self.boundaries.epoch
+            self._batches.enter_epoch(self.boundaries.first + epoch)
 
     def _await_request(self) -> None:
         """Serves weir until it has a round, or a version that the script should validate."""
         while self._request is None and (request := self._requests.receive()) is not None:
             if length := request.message.get("length"):
-                self.boundaries = self.boundaries.with_length(length)
+                self.boundaries = self._stated.with_length(length, request.message.get("epoch", 0))
             if request.is_round or self._should_validate(request):
                 self._request, self.position = request, request.position
             else:
                 self._requests.send_metrics(self._validations.metrics.get(request.version, {}))
 
     def _should_validate(self, request: Request) -> bool:
-        if request.version in self._validations.metrics or not self.steps.is_active:
+        if request.version in self._validations.metrics or self.has_ended:
             return False
-        if self._target is None:
+        if self._phase is _Phase.BETWEEN_STRETCHES:
             return self._is_validation_owed(request.position)
         # weir evaluates a version between two boundaries only if the run has been stopped there.
         is_within = self._target < request.position <= self.boundary
@@ -305,7 +360,7 @@ class Timeline:
                 "score and its patience, begin afresh on that machine. To restore them after a "
                 'restart, name them: weir.prepare(..., keep=["best_loss", "patience"])',
             )
-        self._target, self._has_had_stretch = start, True
+        self._phase, self._target, self._has_had_stretch = _Phase.TRAINING, start, True
 
     def _continue_stretch(self) -> None:
         """Decides what follows a round: another one, or a validation."""
@@ -327,60 +382,79 @@ class Timeline:
     def _begin_round(self) -> _Round:
         assert self._request is not None
         self._schedulers.check_between_epochs()
-        self._requests.module.follow(self._requests.module.index.model)
+        module = self._requests.module
+        module.follow(module.index.model)
         before, self._validated_weights = self._validated_weights, None
-        if before is not None and not torch.equal(before, sample_weights(self._requests.module)):
+        if before is not None and not torch.equal(before, sample_weights(module)):
             raise UnsupportedError(
                 "weir.prepare: the script changes the model's weights between epochs, which the "
                 "next round would undo: load a checkpoint after the loop, or use weir.join"
             )
-        self._requests.load()
+        self._placement.begin_round(self._request, self.boundaries)
+        self._load_version()
         self._requests.exchange.begin_steps(int(self._request.message["seed"]))
         self.losses = Losses()
         return _Round(self._request, time.monotonic())
 
+    def _load_version(self) -> None:
+        self._requests.load()
+        self._unnamed_averages.forget_samples()
+        for average in self._averages:
+            average.move_to(self._placement.version_steps)
+
     def _count_step(self, round: _Round) -> None:
-        is_last = round.is_last_step
-        round.count_step()
-        self._requests.exchange.show_steps(round.taken, round.request.message["steps"])
-        self._requests.held_weights.record_step(self._optimizer)
-        self._skipped_steps.record_attempt(is_skipped=self.steps.was_skipped)
-        if not is_last and not self._requests.exchange.is_cancelled():
+        placement, exchange = self._placement, self._requests.exchange
+        round.count_step(placement.last_size)
+        exchange.show_steps(round.count_steps(placement.unit), round.request.steps)
+        self._requests.held_weights.record_step(self._schedulers.optimizers[-1])
+        self._skipped_steps.record_overflow(self.steps.overflow)
+        for average in self._averages:
+            average.observe(steps=1)
+        if not self._averages:
+            self._unnamed_averages.observe()
+        if not placement.end_step() and not exchange.is_cancelled():
             return
+        self.set_step_size(int(placement.unit))
+        batches = self._batches
         metrics = {
-            "lr": float(self._optimizer.param_groups[0].get("lr") or 0),
+            "lr": float(self._schedulers.optimizers[0].param_groups[0].get("lr") or 0),
             "batches_per_step": self.batches_per_step,
-            "step_seconds": round.measure_step(),
+            "step_seconds": round.measure_batch() * placement.unit,
             "validation_seconds": self._validations.take_seconds() or None,
         }
-        report = Report(*self.losses.summarize(), round.taken)._replace(metrics=metrics)
+        if isinstance(batches, SiteBatches) and (checksum := batches.first_batches.take_checksum()):
+            metrics["first_batches"] = checksum
+        report = Report(*self.losses.summarize(), round.count_steps(placement.unit))
         self._unvalidated = round.request.end
-        self._requests.send_update(round.request, report)
+        self._requests.send_update(round.request, report._replace(metrics=metrics))
         self._request = self._round = None
 
     def _end_dry_step(self) -> None:
         self.steps.is_dry = False
         if self._data_before_dry_step is not None:
             self._batches.load_state_dict(self._data_before_dry_step)
+        self._data_before_dry_step = None
 
     def _begin_validation(self) -> None:
-        self._requests.load()
-        if self._request is not None and self.steps.is_active:
-            self._move_schedulers(self.position, is_validated=True)
-        self.is_at_boundary = self._schedulers.is_validating = True
+        if self._request is not None:
+            self._placement.arrive(self.position, self.boundaries)
+        elif self._requests.has_missed_versions():
+            self._validations.has_missed = True
+        self._load_version()
+        self._phase, self._schedulers.is_validating = _Phase.VALIDATING, True
         self._validated_weights = sample_weights(self._requests.module)
         waited = self._site.turn.acquire()
         is_real = self._site.welcome["kind"] == "cluster"  # simulated sites have a folder each
         self._validations.begin(self._request and self._request.version, waited * is_real)
 
-    def _end_validation(self) -> None:
+    def _end_validation(self, *, is_last: bool = False) -> None:
         if not self.is_at_boundary:
             return
-        self.is_at_boundary = self._schedulers.is_validating = False
-        self._target = None
+        self._phase, self._schedulers.is_validating = _Phase.BETWEEN_STRETCHES, False
+        self._target = 0
         self._validations.end(self.position)
         self._site.turn.release()
-        if self.steps.is_active and self.position < self.boundaries.steps:
+        if not is_last and self.position < self.boundaries.steps:
             self._requests.save_validation()  # an ending is not saved: a new process repeats it
         if self._request is not None and not self._request.is_round:
             self._requests.send_metrics(self._validations.metrics[self._request.version])

@@ -81,6 +81,9 @@ JOINT_SCHEDULERS = _since(_RELEASE_080)
 READABLE_LIMITS = _since(_RELEASE_080)
 """A Lightning module that follows the budget reads its own `max_epochs` and `max_steps`."""
 
+COUNTED_SCRIPTS = _since(_RELEASE_090)
+"""A prepared script is told its step, and its epochs count batches and open new iterators."""
+
 
 def read_rules(welcome: Mapping[str, Any]) -> int:
     """Returns the run's semantics version. A weir that does not send one is 0.2.0 or older.

@@ -20,6 +20,9 @@ from weir._torch.tracing import is_compiling, is_tracing
 
 _SAMPLE_SIZE = 256
 _WATCHED_EVALUATIONS = 3  # at version 0, a copy still equals the model
+_AVERAGE_WATCH_STEPS = 200  # an average may be updated only every few dozen steps
+_MAX_CANDIDATES = 8
+_MAX_AVERAGE_SHARE, _MIN_AVERAGE_COSINE = 0.6, 0.95
 _METADATA_READS = ("__get__", "size", "dim", "numel", "__len__", "__hash__")
 
 
@@ -170,6 +173,68 @@ class EarlyCopies:
             return False
         is_alike = tensor.shape == self._probe.shape and tensor.layout == torch.strided
         return is_alike and _is_same(_take_sample(tensor), self._initial)
+
+
+class UnnamedAverages:
+    """Notices a tensor that moves towards the weights after a step, as a moving average does."""
+
+    def __init__(self, module: Module, optimizers: list[Any]) -> None:
+        self._module, self._optimizers = module, optimizers
+        self._candidates: list[weakref.ref[torch.Tensor]] | None = None
+        self._samples: dict[int, torch.Tensor] = {}
+        self._steps = 0
+
+    @check
+    def observe(self) -> None:
+        """Runs after each iteration."""
+        self._steps += 1
+        if self._steps > _AVERAGE_WATCH_STEPS or self._candidates == []:
+            return
+        probe = _find_probe(self._module)
+        weights = _take_sample(probe).detach().double()
+        if self._candidates is None:
+            self._candidates = self._find_candidates(probe, weights)
+        for index, reference in enumerate(self._candidates):
+            if (tensor := reference()) is None:
+                continue
+            before, now = self._samples.get(index), _take_sample(tensor).detach().double()
+            self._samples[index] = now
+            if before is not None and _moves_towards(before, now, weights):
+                self._candidates = []
+                warn(
+                    "average_not_prepared",
+                    "the script keeps a moving average of its weights, which follows only this "
+                    "machine's steps, and so lags. In your own loop, name it: "
+                    "weir.prepare(..., ema=the_average)",
+                )
+                return
+
+    def forget_samples(self) -> None:
+        """Runs when the model gets a version."""
+        self._samples = {}
+
+    def _find_candidates(self, probe: torch.Tensor, weights: torch.Tensor) -> list[Any]:
+        states = (s for optimizer in self._optimizers for s in optimizer.state.values())
+        held = {id(x) for state in states if isinstance(state, dict) for x in state.values()}
+        tensors = (x for x in gc.get_objects() if type(x) in (torch.Tensor, torch.nn.Parameter))
+        alike = (t for t in tensors if t.layout == torch.strided and not (t.is_nested or t.is_meta))
+        found = [
+            weakref.ref(t)
+            for t in alike
+            if t.shape == probe.shape
+            and t.is_floating_point()
+            and id(t) not in held
+            and (_take_sample(t).detach() - weights).norm() < weights.norm()
+        ]
+        return found[:_MAX_CANDIDATES]
+
+
+def _moves_towards(before: torch.Tensor, now: torch.Tensor, weights: torch.Tensor) -> bool:
+    """A copy, such as a master weight, goes all the way, and is no average."""
+    change, gap = now - before, weights - before
+    if not change.any() or change.norm() > _MAX_AVERAGE_SHARE * gap.norm():
+        return False
+    return bool(change @ gap > _MIN_AVERAGE_COSINE * change.norm() * gap.norm())
 
 
 def _find_probe(module: Module) -> torch.Tensor:

@@ -19,6 +19,7 @@ class Requests:
         self.exportable: Any = None
         """The model whose `save_pretrained` exports the result, if a callback knows it."""
         self.tokenizer: Any = None
+        self.final_version = 0
         self._connection, self._evaluator, self._ending = connection, evaluator, ending
         self._ranks, self._module = evaluator.ranks, evaluator.module
         self._slots: list[Any] = []
@@ -82,7 +83,7 @@ class Requests:
     def _load_final_model(self, message: dict[str, Any], _: bytearray) -> None:
         from weir._torch.pretrained import export_model, find_exportable
 
-        self.slot = message["slot"]
+        self.slot, self.final_version = message["slot"], message.get("version", 0)
         self._ending.hold_final_model(self.slot, self._module.hold_final_model(self.tensors))
         model = self.exportable or find_exportable(self._module.index.model)
         if message.get("export") and model is not None:

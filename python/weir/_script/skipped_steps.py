@@ -24,6 +24,7 @@ class SkippedSteps:
     def __init__(self, client: int, send_findings: Callable[[], None]) -> None:
         self._client, self._send_findings = client, send_findings
         self._skipped_steps = self._batches = self._bad_batches = 0  # since the last step
+        self._last_overflow: Any = None
 
     def watch_scalers(self, count_steps: Callable[[], int]) -> None:
         """Watches every GradScaler. `count_steps` returns the optimiser's steps so far."""
@@ -49,6 +50,12 @@ class SkippedSteps:
                 "use bfloat16 or float32, or a lower learning rate",
             )
 
+    def record_overflow(self, overflow: Any) -> None:
+        """Like `record_attempt`. It reads a tensor one step later, when the device has it ready."""
+        before, self._last_overflow = self._last_overflow, overflow
+        if before is not None:
+            self.record_attempt(is_skipped=bool(before))
+
     @check
     def record_loss(self, loss: Any) -> None:
         """Runs for each batch, since a script may also skip a step itself."""
@@ -69,11 +76,14 @@ class SkippedSteps:
         self._send_findings()
 
 
-def wrap_scaler_steps(wrapper: Callable[[Any, Callable[[], Any]], Any]) -> None:
+def wrap_scaler_steps(wrapper: Callable[[Any, Callable[[], Any]], Any]) -> Callable[[], None]:
     """Has every `GradScaler.step` call a function, since a skipped step calls no hook.
 
     Args:
         wrapper: Gets the optimiser, and a function that takes or skips the step.
+
+    Returns:
+        A function that undoes this.
 
     """
     scaler = getattr(torch.amp, "GradScaler", None) or torch.cuda.amp.GradScaler  # before 2.3
@@ -86,3 +96,4 @@ def wrap_scaler_steps(wrapper: Callable[[Any, Callable[[], Any]], Any]) -> None:
         return wrapper(optimizer, lambda: step(self, optimizer, *args, **named))
 
     scaler.step = watched_step
+    return lambda: setattr(scaler, "step", step)
