@@ -14,9 +14,10 @@ from concurrent.futures import ThreadPoolExecutor
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from conformance import composed, endings, matrix, scripts
+from conformance import composed, endings, habits, matrix, scripts
 from conformance.composed import ComposedCell
 from conformance.endings import EndingCell
+from conformance.habits import HabitCell
 from conformance.matrix import Cell
 from conformance.runner import AnyCell, Result, start_runner
 
@@ -31,6 +32,7 @@ def parse_arguments() -> argparse.Namespace:
         help=f"a name, {'/'.join(Cell._fields).upper()}, "
         f"ending/{'/'.join(EndingCell._fields).upper()}, script/KIND/COMMAND, "
         f"composed/{'/'.join(ComposedCell._fields).upper()}, "
+        f"habit/{'/'.join(HabitCell._fields).upper()}, "
         "or a pattern such as 'gan/*/join/*'",
     )
     parser.add_argument("--all", action="store_true", help="run the full matrix")
@@ -49,6 +51,7 @@ def select_cells(arguments: argparse.Namespace) -> list[AnyCell]:
     named |= {str(cell): cell for cell in scripts.all_cells()}
     named |= {name: Cell.parse(name) for name in arguments.cells if matrix.is_valid(name)}
     named |= {name: cell for name in arguments.cells if (cell := ComposedCell.parse(name))}
+    named |= {name: habit for name in arguments.cells if (habit := HabitCell.parse(name))}
     if arguments.cells and all(name in named for name in arguments.cells):
         return list(dict.fromkeys(named[name] for name in arguments.cells))
     sample = matrix.pairwise_cells if arguments.pairs else matrix.short_cells
@@ -56,6 +59,7 @@ def select_cells(arguments: argparse.Namespace) -> list[AnyCell]:
     is_wide = arguments.all or arguments.pairs  # all composed scripts would take hours
     cells: list[AnyCell] = [
         *(composed.pairwise_cells if is_wide else composed.short_cells)(arguments.seed),
+        *(habits.pairwise_cells if is_wide else habits.short_cells)(arguments.seed),
         *(scripts.all_cells if is_wide else scripts.short_cells)(),
         *(endings.all_cells if arguments.all else ending_sample)(),
         *(matrix.all_cells if arguments.all else sample)(arguments.seed),

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import itertools
 import random
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -98,14 +99,14 @@ class ComposedCell(NamedTuple):
             self.api == "hf" and self.schedule == "by-epoch",  # its trainer has one scheduler
             self.api == "hf" and self.loader not in ("sampler", "persistent"),
             self.device == "second" and self.loader == "persistent",  # the device does not fork
+            # torch.save crashes on that device, also without weir.
+            self.device == "second" and self.api == "lightning" and self.fault == "early-stop",
         )
         return not any(impossible)
 
     @property
     def refusal(self) -> str | None:
         """The words with which `prepare` must refuse the script."""
-        if self.is_prepared and self.loader == "own-random" and self.sites != "one":
-            return "the loader does not shuffle|changes its learning rate"
         if self.is_prepared and self.schedule == "by-hand":
             return "changes its learning rate within an epoch"
         return None
@@ -138,18 +139,17 @@ def all_cells() -> list[ComposedCell]:
     return [cell for cell in cells if cell.is_valid]
 
 
-def _cover(groups: list[tuple[int, ...]], seed: int) -> list[ComposedCell]:
+def cover_combinations(cells: list[Any], groups: Sequence[tuple[int, ...]], seed: int) -> list[Any]:
     """Returns cells in which each group of fields has all its combinations of values.
 
     A cell that is refused shows nothing about its other values.
     """
 
-    def list_combinations(cell: ComposedCell) -> set[tuple[Any, ...]]:
+    def list_combinations(cell: Any) -> set[tuple[Any, ...]]:
         if cell.refusal:
             return {(cell.interface, cell.refusal)} if len(groups[0]) > 1 else {(cell.refusal,)}
         return {(group, *(cell[i] for i in group)) for group in groups}
 
-    cells = all_cells()
     random.Random(seed).shuffle(cells)
     combinations = {cell: list_combinations(cell) for cell in cells}
     missing = set().union(*combinations.values())
@@ -162,7 +162,9 @@ def _cover(groups: list[tuple[int, ...]], seed: int) -> list[ComposedCell]:
 
 def pairwise_cells(seed: int) -> list[ComposedCell]:
     """Returns cells in which any two values occur together."""
-    return _cover(list(itertools.combinations(range(len(VALUES)), 2)), seed)
+    return cover_combinations(
+        all_cells(), list(itertools.combinations(range(len(VALUES)), 2)), seed
+    )
 
 
 def short_cells(seed: int) -> list[ComposedCell]:
@@ -175,4 +177,8 @@ def short_cells(seed: int) -> list[ComposedCell]:
         ComposedCell("prepare-hf", "pair", "sampler", "3", "second", "kill", "one"),
         ComposedCell("prepare-lightning", "by-epoch", "sampler", "3", "second", "kill", "one"),
     ]
-    return list(dict.fromkeys([*emulated, *_cover([(i,) for i in range(len(VALUES))], seed)]))
+    return list(
+        dict.fromkeys(
+            [*emulated, *cover_combinations(all_cells(), [(i,) for i in range(len(VALUES))], seed)]
+        )
+    )

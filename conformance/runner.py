@@ -15,15 +15,16 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
-from conformance import composed_oracle, scripts
+from conformance import composed_oracle, habit_oracle, scripts
 from conformance.composed import ComposedCell
 from conformance.endings import EndingCell
+from conformance.habits import HabitCell
 from conformance.matrix import Cell
 from conformance.models import module_of
 from conformance.scripts import ScriptCell
 from conformance.service import Service
 
-AnyCell = Cell | EndingCell | ScriptCell | ComposedCell
+AnyCell = Cell | EndingCell | ScriptCell | ComposedCell | HabitCell
 
 CELL_TIMEOUT = 300
 """Seconds after which a run or its oracle hangs. A cell takes about one."""
@@ -46,7 +47,7 @@ def _libraries(cell: AnyCell) -> list[str]:
     of_api = {"hf": ["transformers.trainer"], "lightning": ["lightning"]}.get(cell.api, [])
     if isinstance(cell, ScriptCell) and cell.kind in ("sft", "dpo"):
         of_api += ["conformance.models.with_trl", f"trl.trainer.{cell.kind}_trainer"]
-    if isinstance(cell, ComposedCell):
+    if isinstance(cell, ComposedCell | HabitCell):
         return ["torch._dynamo", *of_api]
     if not isinstance(cell, Cell):
         return ["conformance.models.with_bert", "torch._dynamo", *of_api]
@@ -76,7 +77,7 @@ class Runner:
                 return self._run_ending(cell, folder)
             if isinstance(cell, ScriptCell):
                 return self._run_script(cell, folder)
-            if isinstance(cell, ComposedCell):
+            if isinstance(cell, ComposedCell | HabitCell):
                 return self._run_composed(cell, folder)
             return self._run_model(cell, folder)
         except subprocess.TimeoutExpired:
@@ -126,7 +127,7 @@ class Runner:
             return Result("wrong", f"a correct script has caused a warning: {warning[0]}")
         return self._judge("conformance.script_oracle", str(cell), folder)
 
-    def _run_composed(self, cell: ComposedCell, folder: Path) -> Result:
+    def _run_composed(self, cell: ComposedCell | HabitCell, folder: Path) -> Result:
         config = cell.config(self._launcher, folder)
         command, said = self._prepare_run(cell.command, config, folder), ""
         if cell.fault == "pause":
@@ -141,7 +142,11 @@ class Runner:
             return Result("wrong", "weir ended with status 0, but must refuse the script")
         if (alone := self._call(config["problem"]["command"], folder)).returncode != 0:
             return Result("wrong", f"the script alone ended with: {alone.stderr.strip()}")
-        errors = list(composed_oracle.judge(cell, folder, said))
+        if isinstance(cell, HabitCell):
+            self._call([*config["problem"]["command"], "unchanged"], folder).check_returncode()
+            errors = list(habit_oracle.judge(cell, folder))
+        else:
+            errors = list(composed_oracle.judge(cell, folder, said))
         return Result("wrong" if errors else "right", "\n".join(errors))
 
     def _train_until_interrupt(self, command: list[str], folder: Path) -> str:
