@@ -41,6 +41,7 @@ type workerSession struct {
 	transferTime              time.Duration    // network time of the worker's newest round; 0 if unknown
 	nanosSinceJoin            atomic.Int64     // from Hello.Joined; read by other goroutines
 	heedsRepeatedAcks         bool             // the worker does not resend an update while the leader acknowledges it
+	hasDataSample             bool             // a reply has had protocol.Sync.DataSample
 	isV3Worker                atomic.Bool      // see ledger.Command.FromV3Worker; read by other goroutines
 	lastReplyTime             int64            // Sync.Time of the last reply
 	lastRejectedProcess       string           // the last process rejected for claiming this session's name or clients

@@ -172,8 +172,8 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	w.lacksFinalModel, w.passingFindings = h.LacksFinalModel, l.findings.relayWorker(h)
 	if state.Problem != nil {
 		s.Frozen = state.Problem.FrozenDigest
-		if h.Since == (protocol.ExchangeID{}) {
-			s.DataSample = state.Problem.DataSample
+		if !w.hasDataSample || h.Since == (protocol.ExchangeID{}) { // the second follows a lost reply
+			s.DataSample, w.hasDataSample = state.Problem.DataSample, true
 		}
 	}
 	w.heedsRepeatedAcks = h.Rules > ledger.RulesV4

@@ -198,7 +198,7 @@ type Sync struct {
 	MaxUngrantedBytes int `json:",omitzero"`
 	// Frozen is the FrozenDigest of the run's problem.
 	Frozen string `json:",omitzero"`
-	// DataSample is that of the run's problem, unless the Hello names an earlier exchange.
+	// DataSample is that of the run's problem, in the first reply that can have it, and after a lost one.
 	DataSample *problem.DataSample `json:",omitzero"`
 	// Schema answers Hello.Table; it is nil until the sites have agreed.
 	Schema *problem.Schema `json:",omitzero"`

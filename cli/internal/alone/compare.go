@@ -180,6 +180,8 @@ func (m metric) describeResult(initialLoss float64, baseline, run Outcome) (resu
 		loss, change = -loss, "rise"
 	}
 	switch {
+	case start != own && (start-reached)/(start-own) < 0:
+		return fmt.Sprintf("its best %s is %.4g, while the script's own went from %.4g to %.4g", m.name, reached, start, own), false
 	case start != own:
 		share := (start - reached) / (start - own)
 		result = fmt.Sprintf("reached %.0f%% of the script's own %s in %s since %s, from %.4g to %.4g", 100*share, change, m.name, since, start, own)
