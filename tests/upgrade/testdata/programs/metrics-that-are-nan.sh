@@ -12,3 +12,5 @@ try loss-of-another-name '{"accuracy": "up", "error": "down", "val_loss": "down"
 try only-metric-to-lower '{"accuracy": "up", "rmse": "down"}' '{"accuracy": 0.1, "rmse": late}'
 try model '{"accuracy": "up"}' '{"accuracy": 0.1 + 0 * float(model["x"][0])}' 'np.float32(np.inf)'
 try beside-a-finite-loss '{"loss": "down", "auc": "up"}' '{"loss": 1.0, "auc": late}'
+try first-metric '{"nll": "down", "error": "down"}' '{"nll": late, "error": 0.5}'
+try first-beside-a-finite-loss '{"auc": "up", "loss": "down"}' '{"auc": late, "loss": 1.0}'
