@@ -20,6 +20,7 @@ class AloneLoop:
         self._loader = loader
         self._optimizer = optimizer[-1] if isinstance(optimizer, list | tuple) else optimizer
         self._counter: Any = None  # of the optimiser's steps, within the epochs
+        self._batches = 0  # of all epochs
         self._awaits_batches = self._counts_batches = False
 
     def run_epochs(self, numbers: range) -> Iterator[int]:
@@ -33,7 +34,7 @@ class AloneLoop:
                 try:
                     yield epoch
                 finally:
-                    self.record.end_stretch(self._counter.count if self._counter else 0)
+                    self.record.end_stretch(self._batches)
 
     def run_steps(self, numbers: range) -> Iterator[int]:
         """Yields the steps."""
@@ -55,7 +56,8 @@ class AloneLoop:
 
     def note_batch(self, number: int | None) -> None:
         """Runs before each batch, and with None after an epoch's last."""
-        self.batch = self.batch if number is None else number
+        if number is not None:
+            self.batch, self._batches = number, self._batches + 1
         if self._counter is not None:
             self.step = self._counter.count - (number is None)
 

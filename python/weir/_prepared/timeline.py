@@ -200,8 +200,7 @@ class Timeline:
             self._round = self._round or self._begin_round()
             self._placement.begin_step(self.boundaries)
             self._enter_epoch()
-            for average in self._averages:
-                average.observe()  # a library updates it after `end_step`
+            self._observe_averages()  # a library updates them after `end_step`
         else:
             if self.steps.count == 0:  # a restarted script would print its initial model's loss
                 self.show_version()
@@ -397,10 +396,15 @@ class Timeline:
         return _Round(self._request, time.monotonic())
 
     def _load_version(self) -> None:
+        self._observe_averages()
         self._requests.load()
         self._unnamed_averages.forget_samples()
         for average in self._averages:
             average.move_to(self._placement.version_steps)
+
+    def _observe_averages(self, steps: int = 0) -> None:
+        for average in self._averages:
+            average.observe(steps)
 
     def _count_step(self, round: _Round) -> None:
         placement, exchange = self._placement, self._requests.exchange
@@ -408,8 +412,7 @@ class Timeline:
         exchange.show_steps(round.count_steps(placement.unit), round.request.steps)
         self._requests.held_weights.record_step(self._schedulers.optimizers[-1])
         self._skipped_steps.record_overflow(self.steps.overflow)
-        for average in self._averages:
-            average.observe(steps=1)
+        self._observe_averages(steps=1)
         if not self._averages:
             self._unnamed_averages.observe()
         if not placement.end_step() and not exchange.is_cancelled():
