@@ -130,3 +130,17 @@ func TestRoundsTileTheTimeline(t *testing.T) {
 		}
 	}
 }
+
+func TestClientsWithTheSameFirstBatchesAreFoundOnce(t *testing.T) {
+	p, _ := measure(1, 1, 1)
+	for _, c := range []struct {
+		client   uint32
+		checksum float64
+		other    int
+	}{{0, 0, -1}, {1, 0, -1}, {0, 7, -1}, {0, 7, -1}, {1, math.NaN(), -1}, {1, 8, -1}, {2, 7, 0}, {2, 7, -1}} {
+		other, isFound := p.RecordFirstBatches(c.client, problem.Metrics{{Name: problem.FirstBatchesMetric, Value: c.checksum}})
+		if isFound != (c.other >= 0) || isFound && other != c.other {
+			t.Errorf("%+v: found %d, %v", c, other, isFound)
+		}
+	}
+}

@@ -1,0 +1,257 @@
+"""What weir.prepare follows, names and refuses. conformance/habits.py crosses the served habits."""
+
+import json
+import random
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+torch = pytest.importorskip("torch")
+
+from sites import SCRIPTS, run_weir
+from tiers import find_tool, full
+from torch.utils.data import DataLoader
+
+import weir
+from weir._prepared.average import find_averages
+from weir._prepared.boundaries import Boundaries
+from weir._prepared.data import SiteBatches
+from weir._prepared.numbering import DrySteps, choose_steps, rank_step
+from weir._protocol.notices import UnsupportedError
+
+
+def test_boundaries_of_the_cases_that_go_reads_too():
+    cases = json.loads((Path(__file__).parents[2] / "problem/testdata/boundaries.json").read_text())
+    for case in cases:
+        stated = Boundaries(**case["timeline"])
+        b = stated.with_accumulation(case.get("batches_per_step", 1))
+        assert [p for p in range(b.steps + 1) if b.includes(p)] == case["boundaries"]
+
+
+def test_chosen_steps_are_spread_and_include_the_round_numbers():
+    rng = random.Random(1)
+    for _ in range(300):
+        start, length = rng.randrange(1000), rng.randint(10, 90)
+        steps, count = range(start, start + length), rng.randint(1, 2 * length)
+        chosen = choose_steps(steps, count, rank_step)
+        assert len(chosen) == count and chosen == sorted(chosen) and set(chosen) <= set(steps)
+        assert len(set(chosen)) == min(count, length)
+        assert all(
+            abs(n - start - i * length / count) <= 4 * length / count + 1
+            for i, n in enumerate(chosen)
+        )
+        if 2 * count >= length:
+            assert {n for n in steps if (n + 1) % 10 < 2} <= set(chosen)
+
+
+def test_no_step_with_an_effect_has_the_number_of_a_dry_one():
+    for every in range(3, 8):
+        dry = DrySteps(every, last=4 * every - 1)
+        assert not any(dry.includes(dry.avoid(n)) for n in range(4 * every))
+
+
+def test_sites_spread_over_a_fixed_order_and_continue_in_it():
+    def read_epochs(client):
+        batches, read = SiteBatches(DataLoader(range(10)), client), []
+        for epoch in range(2):
+            batches.enter_epoch(epoch)
+            read += [int(next(batches)) for _ in range(3)]
+        return read
+
+    assert read_epochs(0) == [0, 1, 2, 3, 4, 5] and read_epochs(1) == [6, 7, 8, 9, 0, 1]
+
+
+def test_an_average_decays_by_the_steps_of_the_script_alone():
+    model, ema = torch.nn.Linear(1, 1, bias=False), [torch.zeros(1, 1)]
+    torch.nn.init.ones_(model.weight)
+    (average,) = find_averages(model, ema)
+    average.move_to(0)
+    for step in range(1, 9):
+        if step % 4 == 0:  # as torchvision's references do
+            ema[0].lerp_(model.weight.detach(), 0.1)
+        average.observe(steps=1)
+    average.move_to(40)
+    assert float(ema[0]) == pytest.approx(1 - 0.9**10)
+    for wrong, words in (([torch.zeros(2)], "same shapes"), (model, "a part"), (0.9, "ema.module")):
+        with pytest.raises(UnsupportedError, match=words):
+            find_averages(model, wrong)
+
+
+def test_alone_the_numbers_are_the_scripts_own():
+    model = torch.nn.Linear(1, 1)
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    loader, seen = weir.prepare(model, optimizer, DataLoader(range(3))), []
+    for epoch in loader.epochs(1, 3):
+        for _ in loader:
+            assert len(list(loader)) == 3  # a validation on the training data counts for nothing
+            seen.append((epoch, loader.step, loader.batch))
+            if loader.batch > 0:
+                optimizer.step()
+    assert seen == [(1, 0, 0), (1, 0, 1), (1, 1, 2), (2, 2, 0), (2, 2, 1), (2, 3, 2)]
+    assert (loader.step, loader.machine) == (3, 0) and not optimizer._optimizer_step_post_hooks
+    assert list(weir.prepare(model, optimizer).range(2, 5, every=3)) == [2, 3, 4]
+
+
+@pytest.mark.parametrize("version", ["this", "3.10", "3.14"])
+def test_break_and_keep_under_each_python(version):
+    if version != "this" and not (folder := find_tool(f"python-{version}")):
+        pytest.skip(f"Python {version} is missing: .ci/run --install")
+    python = sys.executable if version == "this" else folder / "bin/python"
+    ended = subprocess.run([python, SCRIPTS / "leaves_loops.py"], capture_output=True, text=True)
+    assert ended.stdout == "right\n", ended.stderr
+
+
+START = """
+import copy, torch, weir
+from torch.utils.data import DataLoader
+torch.manual_seed(0)
+x, model = torch.randn(120, 4), torch.nn.Linear(4, 1)
+optimizer = torch.optim.SGD(model.parameters(), 0.05)
+loader = DataLoader(x, 2, shuffle=True)
+def train(batch):
+    optimizer.zero_grad()
+    (model(batch) - 1).square().mean().backward()
+    optimizer.step()
+"""
+
+
+def simulate(folder, source, **problem):
+    """Returns how a script has ended on two machines, and the kinds of the run's findings."""
+    (folder / "t.py").write_text(START + source)
+    problem = {"kind": "program", "command": [sys.executable, "t.py"], "prepared": True} | problem
+    (folder / "t.yaml").write_text(json.dumps({"problem": problem, "clients": {"count": 2}}))
+    ended = run_weir(folder, "sim", "t.yaml", "--out=run")
+    summary = json.loads((folder / "run/summary.json").read_text()) if not ended.returncode else {}
+    return ended, [f["kind"].removeprefix("trainer:") for f in summary.get("findings", [])]
+
+
+def test_each_habit_that_weir_cannot_follow_is_named_once(tmp_path):
+    source = """
+ema, other = copy.deepcopy(model), torch.nn.Linear(4, 1)
+other_optimizer = torch.optim.SGD(other.parameters(), 0.1)
+generator = torch.Generator().manual_seed(1)
+for count, step in enumerate(weir.prepare(model, optimizer).range(100), 1):
+    train(x[torch.randint(120, (2,), generator=generator)])
+    other_optimizer.step()
+    ema.weight.data.lerp_(model.weight.data, 0.1)
+    if count % 10 == 0:
+        model.eval()
+        torch.save(model, "whole-model.pt")
+"""
+    ended, kinds = simulate(tmp_path, source)
+    expected = ["average_not_prepared", "module_not_prepared", *["own_model"] * 2, "same_batches"]
+    assert sorted(kinds) == expected, ended.stderr
+    for line in ("ema=the_average", "[model, other]", "every=N", "loader.machine"):
+        assert line in ended.stderr
+
+
+BREAK = """
+loader = weir.prepare(model, optimizer, loader)
+for epoch in loader.epochs(2, every={every}):
+    for batch in loader:
+        train(batch)
+        if loader.step + 1 >= {limit}:
+            break
+    torch.save(model.state_dict(), f"{{loader.machine}}.pt")
+"""
+
+
+@pytest.mark.parametrize("every, limit", [(0, 120), pytest.param(20, 100, marks=full)])
+def test_a_script_may_break_at_its_last_step_or_at_a_validation(tmp_path, every, limit):
+    ended, kinds = simulate(tmp_path, BREAK.format(every=every, limit=limit))
+    assert ended.returncode == 0 and not kinds, ended.stderr
+    run = weir.read(tmp_path / "run")
+    assert run.summary["steps"] == limit
+    for saved in (torch.load(tmp_path / f"{machine}.pt") for machine in range(2)):
+        assert all(torch.equal(saved[name], x) for name, x in run.state_dict().items())
+
+
+@full
+@pytest.mark.parametrize(
+    "rate, words",
+    [
+        ("0.1 / (loader.batch + 1)", None),
+        ("0.1 / (i + 1 + 0 * loader.batch)", "by its own count"),
+        ("0.99 * optimizer.param_groups[0]['lr'] + 0 * loader.step", "by its own count"),
+    ],
+)
+def test_a_rate_must_follow_from_weirs_numbers_alone(tmp_path, rate, words):
+    source = f"""
+loader = weir.prepare(model, optimizer, loader)
+for epoch in loader.epochs(2):
+    for i, batch in enumerate(loader):
+        optimizer.param_groups[0]["lr"] = {rate}
+        train(batch)
+"""
+    ended, _ = simulate(tmp_path, source)
+    assert ended.returncode == bool(words) and (words or "") in ended.stderr, ended.stderr
+
+
+@full
+def test_lightning_runs_its_hooks_and_its_average_as_alone(tmp_path):
+    pytest.importorskip("lightning")
+    source = """
+import json, lightning, weir.lightning
+class Module(lightning.LightningModule):
+    def __init__(self):
+        super().__init__()
+        self.model, self.marker, self.seen = model, torch.nn.Parameter(torch.zeros(1)), []
+    def on_train_start(self):
+        average._average_model.n_averaged += 1
+        average._average_model.module.marker.data += 1
+    def training_step(self, batch, index):
+        self.seen.append((self.global_step, index))
+        return (self.model(batch) - 1).square().mean()
+    def configure_optimizers(self):
+        return optimizer
+average = lightning.pytorch.callbacks.EMAWeightAveraging(decay=0.99)
+trainer = lightning.Trainer(max_epochs=3, logger=False, callbacks=average)
+weir.lightning.prepare(trainer).fit(module := Module(), loader)
+json.dump([module.seen, module.marker.item()], open("seen.json", "w"))
+"""
+    ended, kinds = simulate(tmp_path, source)
+    assert kinds == ["metrics_of_average"], ended.stderr
+    seen, decay = json.loads((tmp_path / "seen.json").read_text())
+    assert len(seen) < 150 and {step for step, _ in seen} >= set(range(0, 180, 10))
+    assert [step for step, index in seen if index == 0] == [0, 60, 120]
+    assert decay == pytest.approx(0.99**180, rel=0.05)
+
+
+LOOPS = {
+    "attach": """
+run = weir.join()
+{before}
+run.attach(model, optimizer, every=5)
+while not run.over:
+    {step}
+""",
+    "prepare": """
+{before}
+for _ in weir.prepare(model, optimizer).range(10):
+    {step}
+""",
+}
+GUARDS = {
+    "opacus": ("", "import opacus; train(torch.randn(2, 4))", "noise follows from"),
+    "early-copy": ("ema = copy.deepcopy(model)", "train(torch.randn(2, 4))", "made before"),
+    "structure": ("", "train(torch.randn(2, 4)); model.bias = None", "no longer in the model"),
+}
+
+
+@full
+@pytest.mark.parametrize("guard", GUARDS)
+@pytest.mark.parametrize("interface", LOOPS)
+def test_both_interfaces_have_each_guard_of_a_round(tmp_path, interface, guard):
+    safetensors = pytest.importorskip("safetensors.torch")
+    before, step, words = GUARDS[guard]
+    (tmp_path / "t.py").write_text(START + LOOPS[interface].format(before=before, step=step))
+    safetensors.save_file({"weight": torch.ones(1, 4), "bias": torch.ones(1)}, tmp_path / "start")
+    problem = {"kind": "program", "command": [sys.executable, "t.py"], "start": "start"}
+    config = {"problem": problem | {"prepared": True}, "clients": {"count": 1}}
+    if interface == "attach":
+        config |= {"problem": problem | {"isolate": True}, "stop": {"versions": 2}}
+    (tmp_path / "t.yaml").write_text(json.dumps(config))
+    ended = run_weir(tmp_path, "up" if guard == "opacus" else "sim", "t.yaml")
+    assert words in ended.stderr
