@@ -110,6 +110,7 @@ func followNext(t *testing.T, printed string) {
 func TestAllAdviceIsTested(t *testing.T) {
 	tested := "aggregate.quorum" + // TestQuorumHasItsGainAndPrice in package report
 		" local.overlap" + // TestCostlyTransfersAreToldOfEarly in package simulate
+		" problem.loaded_code_only" + // test_a_key_says_that_a_child_process_loads_no_code in python/tests
 		" checkpoint.best evaluate.every stop.target stop.versions clients.speed" + // these change what is kept or measured
 		" aggregate.max_norm aggregate.step aggregate.weights aggregate.kind problem.partition" // these messages say what the value means
 	advised := regexp.MustCompile(`(?m)^[^/]*?"[^"]*?(?:(?:raise|lower|smaller|larger|longer|try|set) ([a-z]+\.[a-z_]+)|\b([a-z]+\.[a-z_]+)=)`)

@@ -1,7 +1,6 @@
 package replica
 
 import (
-
 	"weir/internal/classify"
 	"weir/internal/diagnose"
 	"weir/internal/semantics"

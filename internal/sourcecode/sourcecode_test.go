@@ -69,7 +69,8 @@ func TestOnlyLoadedModulesIdentifyARun(t *testing.T) {
 		for name := range strings.FieldsSeq(c.loaded) {
 			paths = append(paths, filepath.Join(dir, name))
 		}
-		if got := strings.Join(Programs{{Command: strings.Fields(c.command), Folder: link}}.HashLoaded(paths).ListChanged(nil), " "); got != c.want {
+		p := Programs{{Command: strings.Fields(c.command), Folder: link}}
+		if got := strings.Join(p.HashLoaded(paths).ListChanged(nil), " "); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.command, got, c.want)
 		}
 	}

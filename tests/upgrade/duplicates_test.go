@@ -54,8 +54,13 @@ func TestTheNewestCopyOfATestRuns(t *testing.T) {
 	var out strings.Builder
 	var names []string
 	for _, c := range dropDuplicates([]check{
-		{name: "1/same", digest: "a"}, {name: "1/edited", digest: "b"}, {name: "1/resume"},
-		{name: "2/same", digest: "a"}, {name: "2/edited", digest: "c"}, {name: "2/resume"}, {name: "2/today", digest: "d"},
+		{name: "1/same", digest: "a"},
+		{name: "1/edited", digest: "b"},
+		{name: "1/resume"},
+		{name: "2/same", digest: "a"},
+		{name: "2/edited", digest: "c"},
+		{name: "2/resume"},
+		{name: "2/today", digest: "d"},
 	}, map[string]bool{"d": true}, &out) {
 		names = append(names, c.name)
 	}
