@@ -245,9 +245,9 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 	case hasEnded && (isIdle || lingerTime > lingerTimeout):
 		state.Stage = launch.Finished
 		// The record says why a run has failed, and the delivery whether a script's result has needed that worker.
-		if in.hasBrokenWorker() && s.HasClientPerSlot() {
+		if isBroken := in.hasBrokenWorker() && !in.hasRunFailed(); isBroken && s.HasClientPerSlot() {
 			state.Notes = append(state.Notes, in.listInPhases(phaseFailed)...)
-		} else if in.hasBrokenWorker() && !in.hasRunFailed() {
+		} else if isBroken {
 			state.Stage, state.Why = launch.Failed, failure.Error()
 		}
 	case hasEnded || state.Status != nil && state.Status.Stopped != "":
