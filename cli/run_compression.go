@@ -59,7 +59,8 @@ func (c compressionChoice) explain() string {
 	if c.parameters > 0 {
 		cost = ", a round's transfers would take " + console.FormatSeconds(c.measureDenseRound())
 	}
-	return fmt.Sprintf("at %.0f Mbit/s%s, so weir compresses the changes of the model: --set 'compress={kind: identity}' sends them exactly",
+	return fmt.Sprintf("at %.0f Mbit/s%s, so weir compresses the changes of the model: "+
+		"--set compress.kind=identity --set compress.down.kind=identity sends them exactly",
 		c.bytesPerSecond*8/1e6, cost)
 }
 

@@ -170,7 +170,9 @@ func (r hostedRun) removeUnstartedLaunch(ctx context.Context, dir string) error 
 }
 
 // printComparison runs the script alone on the fastest machine, and prints both results.
-func (r hostedRun) printComparison(ctx context.Context, l *launch.Launch, b launch.ScriptBackend, out string, took time.Duration) error {
+func (r hostedRun) printComparison(
+	ctx context.Context, l *launch.Launch, b launch.ScriptBackend, out string, took time.Duration,
+) error {
 	loaded, err := record.Open(out)
 	if err != nil {
 		return err
@@ -183,9 +185,10 @@ func (r hostedRun) printComparison(ctx context.Context, l *launch.Launch, b laun
 	worker := l.Plan.Workers[i].ID
 	machine := b.NameMachine(worker)
 	fmt.Fprintf(r.term.Err, "running the script alone on %s, the fastest machine\n", machine)
-	baseline, err := alone.Run(out, loaded.Summary.Seed, func(env []string, resultFile string, output io.Writer) ([]byte, map[string]int64, error) {
+	runOnMachine := func(env []string, resultFile string, output io.Writer) ([]byte, map[string]int64, error) {
 		return b.RunAlone(ctx, worker, launch.AloneCommand{Words: r.Command, Env: env, ResultFile: resultFile}, output)
-	})
+	}
+	baseline, err := alone.Run(out, loaded.Summary.Seed, runOnMachine)
 	if err != nil {
 		return err
 	}

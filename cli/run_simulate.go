@@ -90,7 +90,8 @@ func (r simulatedRun) describeMachines(times []float64, step time.Duration) runS
 func (r simulatedRun) chooseCompression(cfg config.Config, step time.Duration, model *problem.Description) bool {
 	up, down := float64(cfg.Clients.Link.Up)/8, float64(cfg.Clients.Link.Down)/8
 	roundSteps := math.Sqrt(float64(model.Timeline.Steps) / float64(len(r.Simulate))) // see docs/one-script.md#how-it-works
-	choice := compressionChoice{min(cmp.Or(up, down), cmp.Or(down, up)), model.Dim, time.Duration(roundSteps * slices.Min(r.Simulate) * float64(step))}
+	round := time.Duration(roundSteps * slices.Min(r.Simulate) * float64(step))
+	choice := compressionChoice{min(cmp.Or(up, down), cmp.Or(down, up)), model.Dim, round}
 	if len(r.Simulate) == 1 || r.setsCompression() || !choice.savesTime() {
 		return false
 	}

@@ -49,7 +49,8 @@ func Run(dir string, seed uint64, run Runner) (Outcome, error) {
 		return o, err
 	}
 	began := time.Now()
-	text, written, err := run([]string{fmt.Sprint("WEIR_SHARED_SEED=", seed), "PYTHONHASHSEED=0", "PYTHONUNBUFFERED=1"}, "WEIR_ALONE_FILE", output)
+	env := []string{fmt.Sprint("WEIR_SHARED_SEED=", seed), "PYTHONHASHSEED=0", "PYTHONUNBUFFERED=1"}
+	text, written, err := run(env, "WEIR_ALONE_FILE", output)
 	o.TotalSeconds = time.Since(began).Seconds()
 	var result struct {
 		Seconds     float64              `json:"seconds"`

@@ -76,7 +76,8 @@ func describeDifferences(differences []string) []string {
 	return lines
 }
 
-// findInitialLoss returns the training loss of the first round, which is that of the initial model, or NaN. Only a library's trainer reports it.
+// findInitialLoss returns the training loss of the first round, which is that of the initial model, or NaN.
+// Only a library's trainer reports it.
 func findInitialLoss(l *record.Loaded) float64 {
 	if i := slices.IndexFunc(l.Commits, func(row record.VersionRow) bool { return row.Version == 1 }); i >= 0 {
 		return l.Commits[i].TrainLoss
@@ -110,7 +111,8 @@ func listSharedMetrics(l *record.Loaded, baseline, run Outcome) (all []metric) {
 		}
 	}
 	isOfTraining := func(m metric) bool { return strings.Contains(m.name, "train") }
-	all = append(slices.DeleteFunc(slices.Clone(all), isOfTraining), slices.DeleteFunc(all, func(m metric) bool { return !isOfTraining(m) })...)
+	last := slices.DeleteFunc(slices.Clone(all), func(m metric) bool { return !isOfTraining(m) })
+	all = append(slices.DeleteFunc(all, isOfTraining), last...)
 	return slices.DeleteFunc(all, func(m metric) bool { return len(m.listValues(baseline)) == 0 })
 }
 

@@ -43,7 +43,8 @@ func TestATrialReadsEverythingAndLeavesNothing(t *testing.T) {
 	}
 	check(f.Remove())
 	for _, name := range slices.Concat(old, added, readOnly) {
-		if text, _ := os.ReadFile(filepath.Join(source, name)); (string(text) == "old") == slices.Contains(added, name) || string(text) == "newer" {
+		text, _ := os.ReadFile(filepath.Join(source, name))
+		if (string(text) == "old") == slices.Contains(added, name) || string(text) == "newer" {
 			t.Errorf("after the trial, %s has %q", name, text)
 		}
 	}

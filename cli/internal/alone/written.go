@@ -25,7 +25,8 @@ func (f *Folder) List(dir string) Listing {
 		switch {
 		case err != nil || name == ".":
 		case entry.IsDir():
-			if f.linked[name] || entry.Name() == "__pycache__" || strings.HasPrefix(entry.Name(), trialPrefix) || isForeign(filepath.Join(dir, name)) {
+			isTemporary := entry.Name() == "__pycache__" || strings.HasPrefix(entry.Name(), trialPrefix)
+			if isTemporary || f.linked[name] || isForeign(filepath.Join(dir, name)) {
 				return fs.SkipDir
 			}
 		default:
@@ -42,7 +43,8 @@ func (f *Folder) List(dir string) Listing {
 func (f *Folder) ListLinked() Listing {
 	files := Listing{}
 	for name := range f.linked {
-		if info, err := os.Stat(filepath.Join(f.source, name)); err == nil && !isForeign(filepath.Join(f.source, name)) && !isOwnOutput(info) {
+		path := filepath.Join(f.source, name)
+		if info, err := os.Stat(path); err == nil && !isForeign(path) && !isOwnOutput(info) {
 			files[name] = info
 		}
 	}

@@ -15,7 +15,8 @@ func writeScripts(t *testing.T, firstClient int, states ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for i, state := range states {
-		files := map[string]string{".log": "", ".files/weir-script.json": fmt.Sprintf(`{"complete": %t}`, strings.Contains(state, "complete"))}
+		result := fmt.Sprintf(`{"complete": %t}`, strings.Contains(state, "complete"))
+		files := map[string]string{".log": "", ".files/weir-script.json": result}
 		if strings.Contains(state, "exited") {
 			files[".exit"] = `{"error": ""}`
 		} else if strings.Contains(state, "failed") {
@@ -54,7 +55,8 @@ func TestTheBestScriptIsDelivered(t *testing.T) {
 		}
 		s := Choose(scripts)
 		hasFailed := s.CheckStatus("run") != nil
-		if s.Client != c.client || s.Check().Kind != c.doubt || s.IsWhole() != (c.doubt == "") || hasFailed != (c.doubt == finding.NoScriptEnded) {
+		if s.Client != c.client || s.Check().Kind != c.doubt || s.IsWhole() != (c.doubt == "") ||
+			hasFailed != (c.doubt == finding.NoScriptEnded) {
 			t.Errorf("%q: got %+v with the doubt %q", c.machines, s, s.Check().Kind)
 		}
 	}

@@ -48,7 +48,8 @@ func TestAllThatAScriptHasWrittenIsDelivered(t *testing.T) {
 	machine, source, run, large := t.TempDir(), t.TempDir(), t.TempDir(), strings.Repeat("w", 100_000)
 	writeTree(t, source, map[string]string{"train.py": "code"})
 	err := PipeData(func(w io.Writer) error {
-		return WriteArchive(w, map[string]string{"files/train.py": filepath.Join(source, "train.py"), "config.yaml": filepath.Join(source, "train.py")})
+		file := filepath.Join(source, "train.py")
+		return WriteArchive(w, map[string]string{"files/train.py": file, "config.yaml": file})
 	}, func(r io.Reader) error { return installFiles(r, filepath.Join(machine, ProjectFolder), false) })
 	const own = "state/worker-0/trainers/0.files/"
 	writeTree(t, machine, map[string]string{
@@ -91,7 +92,8 @@ func TestAllThatAScriptHasWrittenIsDelivered(t *testing.T) {
 
 func TestALinkIsMadeOnlyAmongTheScriptsFiles(t *testing.T) {
 	for _, links := range []string{
-		`{"Symbolic": {"summary.json": "x"}}`, `{"Symbolic": {"files/w/../../x": "x"}}`, `{"Symbolic": {"files/w/a": "../..", "files/w/a/x": "x"}}`,
+		`{"Symbolic": {"summary.json": "x"}}`, `{"Symbolic": {"files/w/../../x": "x"}}`,
+		`{"Symbolic": {"files/w/a": "../..", "files/w/a/x": "x"}}`,
 		`{"Hard": {"files/w/a": "../secret"}}`,
 	} {
 		dir := t.TempDir()

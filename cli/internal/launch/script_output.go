@@ -114,7 +114,8 @@ func setOutputAside(dir string, s delivery.Script) error {
 	return err
 }
 
-// removeReplacedLinks removes each symbolic link below dir in whose place incoming has a folder, since its files would be moved through the link.
+// removeReplacedLinks removes each symbolic link below dir in whose place incoming has a folder, since its
+// files would be moved through the link.
 func removeReplacedLinks(incoming, dir string) error {
 	return fs.WalkDir(os.DirFS(incoming), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || name == "." || !entry.IsDir() {

@@ -38,7 +38,9 @@ func WriteResultsWithoutModels(w io.Writer, id, dir string) error {
 }
 
 // writeResults leaves out the trainers' folders with the given suffixes. isWanted selects among the other files, as in addTree.
-func writeResults(w io.Writer, id, dir, projectDir string, isPrivate bool, isWanted func(string, fs.FileInfo) bool, leftOut ...string) error {
+func writeResults(
+	w io.Writer, id, dir, projectDir string, isPrivate bool, isWanted func(string, fs.FileInfo) bool, leftOut ...string,
+) error {
 	files, folders := map[string]string{}, []string{"run", "interim", record.ExportFolder}
 	var err error
 	if !isPrivate {

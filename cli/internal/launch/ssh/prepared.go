@@ -117,7 +117,8 @@ func (s *backend) RunAlone(
 		return nil, nil, err
 	}
 	var listing launch.LimitedBuffer
-	if h.runRemotely(ctx, machine, nil, &listing, h.inDir("./weir launch step written "+freshProject)) != nil || json.Unmarshal(listing, &written) != nil {
+	listErr := h.runRemotely(ctx, machine, nil, &listing, h.inDir("./weir launch step written "+freshProject))
+	if listErr != nil || json.Unmarshal(listing, &written) != nil {
 		written = nil // the comparison says that it lacks the files
 	}
 	return text.Bytes(), written, nil

@@ -37,6 +37,7 @@ func (s *backend) MeasureLinks(ctx context.Context) (slowest float64, err error)
 			return 0, err
 		}
 	}
+	const step = "./weir launch step link "
 	var mu sync.Mutex
 	tested := machines[:min(len(machines), maxConnections)] // they must run at the same time
 	var processes []Process
@@ -45,11 +46,11 @@ func (s *backend) MeasureLinks(ctx context.Context) (slowest float64, err error)
 	}
 	err = h.visitMachines(processes, io.Discard, func(machine string, _ []Process, _ io.Writer) error {
 		if machine == machines[0][0].Machine {
-			command := quoteWords("./weir", "launch", "step", "link", net.JoinHostPort(node.Bind(), port), fmt.Sprint("--serve=", len(tested)-1))
+			command := step + quoteWords(net.JoinHostPort(node.Bind(), port), fmt.Sprint("--serve=", len(tested)-1))
 			return h.runRemotely(ctx, machine, nil, nil, h.inDir(command))
 		}
 		var out launch.LimitedBuffer
-		err := h.runRemotely(ctx, machine, nil, &out, h.inDir(quoteWords("./weir", "launch", "step", "link", net.JoinHostPort(node.Host, port))))
+		err := h.runRemotely(ctx, machine, nil, &out, h.inDir(step+quoteWords(net.JoinHostPort(node.Host, port))))
 		rate, parseErr := strconv.ParseFloat(strings.TrimSpace(string(out)), 64)
 		mu.Lock()
 		defer mu.Unlock()
