@@ -33,7 +33,7 @@ from local_hosts import create_hosts, cut_power, find_processes
 
 HERE = Path(__file__).absolute().parent
 REPOSITORY = HERE.parents[1]
-SHORT_FORM = [1, 2, 3, 4]
+SHORT_FORM = [43, 54, 55, 56, 67]  # plans without long waits: a cut fetch, and bad endings
 EPOCHS = 3
 PARALLEL_PLANS = 3 * (os.cpu_count() or 1)  # they mostly wait
 PLAN_TIMEOUT_SECONDS = 300
