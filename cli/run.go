@@ -111,7 +111,7 @@ func (c *runCmd) writeConfig(dir string, s runSections) (string, error) {
 	}
 	if s.count > 1 { // one machine ends with the weights of the script alone; shared-data.yaml explains these methods
 		sections["aggregate"] = map[string]any{"kind": "fedavg", "memory": "none", "weights": "steps"}
-		sections["outer"] = map[string]any{"kind": "pooled"}
+		sections["outer"] = map[string]any{"kind": "gain"}
 	}
 	if s.count > 1 && (s.isCompressed || c.setsCompression()) {
 		sections["compress"] = twoBitCompression

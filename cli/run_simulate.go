@@ -19,14 +19,16 @@ import (
 	"weir/cli/internal/display"
 	"weir/cli/internal/runfolder"
 	"weir/config"
+	"weir/internal/timeline"
 	"weir/internal/words"
 	"weir/problem"
 	"weir/record"
 	"weir/simulate"
 )
 
-// measuredVersions are enough to time a script's step: the first round has one step, and the second several.
-const measuredVersions = 2
+// measuredVersions are enough to time a script's step: the first round has a few steps, and the second several. Each round
+// reports the exchange of the one before.
+const measuredVersions = 3
 
 // simulatedRun is weir run in the simulator: weir sim, with speeds from the script's measured step.
 type simulatedRun struct {
@@ -44,13 +46,16 @@ func (r simulatedRun) run(ctx context.Context) error {
 	if err != nil { // before the measurement, which takes a while
 		return err
 	}
-	step, model, err := r.measureStep(ctx)
+	step, exchange, model, err := r.measureStep(ctx)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(r.term.Err, "a step takes %s ms here\n", console.FormatNumber(step.Seconds()*1000))
 	sections = r.describeMachines(r.Simulate, step)
 	sections.isCompressed = r.chooseCompression(given, step, model)
+	if err := r.chargeRoundCost(ctx, sections, exchange, model.Dim); err != nil {
+		return err
+	}
 	var baseline alone.Outcome
 	listWritten := func() map[string]int64 { return nil }
 	if r.Compare {
@@ -80,16 +85,46 @@ func (r simulatedRun) run(ctx context.Context) error {
 func (r simulatedRun) describeMachines(times []float64, step time.Duration) runSections {
 	round := step * config.PreparedRoundSteps
 	clients := map[string]any{"speed": map[string]any{"kind": "listed", "unit": round.String(), "times": times}}
+	link := map[string]string{}
 	if r.Bandwidth != "" {
-		clients["link"] = map[string]string{"up": r.Bandwidth, "down": r.Bandwidth}
+		link["up"], link["down"] = r.Bandwidth, r.Bandwidth
 	}
+	clients["link"] = link
 	return runSections{count: len(times), clients: clients}
+}
+
+// chargeRoundCost gives the simulated links the time of a round's own work, as their latency, and says what they assume.
+// exchange is the script's part of that work.
+func (r simulatedRun) chargeRoundCost(ctx context.Context, sections runSections, exchange time.Duration, parameters int) error {
+	_, cfg, err := r.loadConfig(r.scratch, sections)
+	if err != nil {
+		return err
+	}
+	links := "the links have no limit (set one with --bandwidth)"
+	if rate := min(cmp.Or(cfg.Clients.Link.Up, cfg.Clients.Link.Down), cmp.Or(cfg.Clients.Link.Down, cfg.Clients.Link.Up)); rate > 0 {
+		links = fmt.Sprintf("the links carry %s Mbit/s", console.FormatNumber(float64(rate)/1e6))
+	}
+	if slices.ContainsFunc(r.Set, func(set string) bool { return strings.Contains(set, "latency") }) {
+		fmt.Fprintf(r.term.Err, "a round costs twice clients.link.latency, and %s\n", links)
+		return nil
+	}
+	cost, err := measureRoundCost(ctx, cfg, parameters, r.scratch)
+	if err != nil {
+		return fmt.Errorf("timing a round: %w", err)
+	}
+	cost += exchange
+	sections.clients["link"].(map[string]string)["latency"] = (cost / 2).Round(time.Microsecond).String()
+	fmt.Fprintf(r.term.Err, "a round costs %s ms here besides its steps, and %s\n", console.FormatNumber(cost.Seconds()*1000), links)
+	return nil
 }
 
 // chooseCompression reports whether compression saves time on the links of cfg.
 func (r simulatedRun) chooseCompression(cfg config.Config, step time.Duration, model *problem.Description) bool {
 	up, down := float64(cfg.Clients.Link.Up)/8, float64(cfg.Clients.Link.Down)/8
 	roundSteps := math.Sqrt(float64(model.Timeline.Steps) / float64(len(r.Simulate))) // see docs/one-script.md#how-it-works
+	if cfg.RaisesRate() && !model.Timeline.HasFixedRate {
+		roundSteps = timeline.MinRoundSteps
+	}
 	round := time.Duration(roundSteps * slices.Min(r.Simulate) * float64(step))
 	choice := compressionChoice{min(cmp.Or(up, down), cmp.Or(down, up)), model.Dim, round}
 	if len(r.Simulate) == 1 || r.setsCompression() || !choice.savesTime() {
@@ -99,8 +134,9 @@ func (r simulatedRun) chooseCompression(cfg config.Config, step time.Duration, m
 	return true
 }
 
-// measureStep runs the script for its first rounds, with this machine to itself.
-func (r simulatedRun) measureStep(ctx context.Context) (step time.Duration, model *problem.Description, err error) {
+// measureStep runs the script for its first rounds, with this machine to itself. exchange is the time that the script
+// spends on a round besides its steps.
+func (r simulatedRun) measureStep(ctx context.Context) (step, exchange time.Duration, model *problem.Description, err error) {
 	fmt.Fprintln(r.term.Err, "measuring the script's step")
 	command := *r.runCmd
 	command.Set, r.runCmd = nil, &command // the user's settings are for all machines
@@ -109,13 +145,13 @@ func (r simulatedRun) measureStep(ctx context.Context) (step time.Duration, mode
 		Warn:   func(err error) { fmt.Fprintf(r.term.Err, "weir: %v\n", err) },
 	})
 	if err != nil {
-		return 0, nil, err
+		return 0, 0, nil, err
 	}
 	fastest, isKnown := alone.FindFastest(loaded)
 	if !isKnown {
-		return 0, nil, errors.New("the script has taken no step")
+		return 0, 0, nil, errors.New("the script has taken no step")
 	}
-	return max(time.Microsecond, time.Duration(fastest.StepSeconds*float64(time.Second))), model, nil
+	return max(time.Microsecond, time.Duration(fastest.StepSeconds*float64(time.Second))), alone.FindExchange(loaded), model, nil
 }
 
 // withOwnFolder calls use with a copy of the current folder. The copy is beside the results, since the system's temporary

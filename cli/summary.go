@@ -87,6 +87,10 @@ func printHeadlineMetrics(out io.Writer, l *record.Loaded) {
 
 // printThroughput compares the run with its fastest client alone.
 func printThroughput(out io.Writer, l *record.Loaded) {
+	if g := l.Summary.Gain; g != nil {
+		fmt.Fprintf(out, "  %-19s %s; only --compare measures the time to the same loss\n", "gain", g.Describe())
+		fmt.Fprintf(out, "  %-19s %s\n", "", g.DescribeMoreMachines())
+	}
 	t := report.MeasureThroughput(l)
 	if t == nil || report.IsPrepared(l) { // weir run --compare measures its gain
 		return

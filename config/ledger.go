@@ -30,6 +30,7 @@ func (c Config) Ledger() ledger.Config {
 		HasProbes:  c.Local.ShortenSlowRounds || c.Local.StepsBySpeed > 0 && c.Stop.Steps > 0,
 	}
 	l.WeighsSteps, l.FollowsScript = c.weighsSteps(), c.Problem.IsPrepared()
+	l.MeasuresGain = c.MeasuresGain() && l.FollowsScript
 	l.MaxClients, l.GrowsConcurrency = c.Clients.Maximum, c.Clients.Maximum > 0 && c.Clients.Concurrency == 0
 	l.StatesFedBuff = c.statesFedBuff()
 	_, l.ClientPrivacy = c.Privacy.Client()

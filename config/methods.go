@@ -99,6 +99,7 @@ var methodTitles = map[string]string{
 	"outer.kind=sgd":           "outer SGD", "outer.kind=nesterov": "outer Nesterov momentum", "outer.kind=adam": "FedAdam",
 	"outer.kind=co2": "CO2's outer momentum", "outer.kind=heloco": "HeLoCo", "outer.kind=halpern": "Halpern iteration",
 	"outer.kind=pooled":      "pooled momentum",
+	"outer.kind=gain":        "pooled momentum by the measured gain",
 	"selection.kind=program": "own selection function", "staleness.kind=table": "staleness discount from a table",
 	"selection.kind=size": "selection by data size", "selection.kind=all": "full participation",
 	"selection.kind=powerofchoice": "Power-of-Choice", "selection.kind=oort": "Oort", "selection.kind=heteroselect": "HeteRo-Select",
@@ -137,6 +138,7 @@ func (c Config) listMethodTitles() (all []Method) {
 	add(true, "compress.down", c.describeDownloads())
 	add(c.lookupText("staleness.kind") != "constant", "staleness", c.describeDiscount())
 	add(c.Outer.Optimiser != outer.Default && c.Uses("outer.kind"), "outer", c.nameMethod("outer.kind", "outer %s"))
+	add(c.RaisesRate(), "outer", "the script's learning rate raised by up to that gain (outer.raise_rate)")
 	add(c.lookupText("selection.kind") != "random", "selection", c.nameMethod("selection.kind", "selection by %s"))
 	add(c.Privacy.Enabled(), "privacy", "differential privacy for each "+c.lookupText("privacy.kind"))
 	return all

@@ -6,10 +6,22 @@ import (
 	"weir/outer"
 )
 
-// IsPooled reports whether the server optimiser is outer.Pooled.
+// IsPooled reports whether the server optimiser is outer.Pooled, or outer.Gain, which has the same requirements.
 func (c *Config) IsPooled() bool {
 	_, isPooled := c.Outer.Optimiser.(outer.Pooled)
-	return isPooled
+	return isPooled || c.MeasuresGain()
+}
+
+// MeasuresGain reports whether the server optimiser is outer.Gain.
+func (c *Config) MeasuresGain() bool {
+	_, isGain := c.Outer.Optimiser.(outer.Gain)
+	return isGain
+}
+
+// RaisesRate reports whether a prepared script multiplies its learning rate, unless its optimiser has no usual one.
+func (c *Config) RaisesRate() bool {
+	gain, _ := c.Outer.Optimiser.(outer.Gain)
+	return gain.RaiseRate
 }
 
 // weighsSteps reports whether a version depends on the optimiser steps of its updates.
@@ -29,7 +41,7 @@ func (c *Config) derivePooledDefaults(d impliedDefaults) {
 	if !c.IsPooled() {
 		return
 	}
-	isPooled := newRoutineCause("outer.kind is pooled")
+	isPooled := newRoutineCause("outer.kind is " + c.lookupText("outer.kind"))
 	d.addImpliedSettings(isPooled, "aggregate.kind=fedavg")
 	d.addImpliedSettings(isPooled, "aggregate.memory=none")
 	d.addImpliedSettings(isPooled, "aggregate.weights=steps")
@@ -42,7 +54,7 @@ func (c *validator) checkPooled() {
 	}
 	key, value := "aggregate.weights", "steps"
 	if c.IsPooled() {
-		key, value = "outer.kind", "pooled"
+		key, value = "outer.kind", c.lookupText("outer.kind")
 	}
 	c.requireBehaviour(semantics.PooledMomentum, key)
 	c.require(!c.Privacy.Enabled(), key, "must not be %s in a private run, whose clients do not report their steps", value)
@@ -50,7 +62,11 @@ func (c *validator) checkPooled() {
 	if !c.IsPooled() {
 		return
 	}
-	const with = "with outer.kind pooled"
+	if c.MeasuresGain() {
+		c.requireBehaviour(semantics.MeasuredGain, key)
+		c.require(c.Problem.IsPrepared(), key, "must not be gain without problem.prepared, since weir sets a prepared script's steps and rate (try pooled)")
+	}
+	with := "with outer.kind " + value
 	c.require(aggregate.Rounds(c.Aggregate.Policy), "aggregate.kind", "must be fedavg %s, whose momentum follows the steps of a synchronous round", with)
 	c.require(!c.hasUpdateMemory(), c.firstExplicitKey("aggregate.memory", "compress.memory"),
 		"must not be mean %s: momentum amplifies the delay of an update memory", with)

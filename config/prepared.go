@@ -60,7 +60,7 @@ func (c *validator) checkPrepared() {
 	const with, orJoin = "with problem.prepared", "; for that, use weir.join"
 	c.require(script.Isolate, "problem.isolate", "must be true %s: each client runs the script", with)
 	c.require(!c.Clients.OwnData, "clients.own_data", "must be false %s, which needs all data everywhere: use weir.join and few-sites.yaml", with)
-	c.require(c.IsPooled(), "outer.kind", "must be pooled %s, whose rounds rely on that momentum"+orJoin, with)
+	c.require(c.IsPooled(), "outer.kind", "must be pooled or gain %s, whose rounds rely on that momentum"+orJoin, with)
 	c.require(c.InFlight() == c.Clients.Count, "clients.concurrency", "must be 0 %s: all machines train", with)
 	c.require(c.Selection.Rule == selection.DefaultConfig().Rule, "selection.kind", "must be unset %s: all machines train", with)
 	if policy, isSynchronous := c.Aggregate.Policy.(aggregate.FedAvg); isSynchronous {

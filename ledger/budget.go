@@ -13,6 +13,7 @@ type stepBudget struct {
 	spent   uint64
 	clients []budgetClient
 	script  *scriptPlan // nil without Config.FollowsScript
+	gain    *gainPlan   // nil without Config.MeasuresGain
 }
 
 type budgetClient struct {
@@ -22,6 +23,9 @@ type budgetClient struct {
 
 // newStepBudget returns nil unless c has stop.steps, or follows a script.
 func newStepBudget(c *Config) *stepBudget {
+	if c.MeasuresGain {
+		return &stepBudget{script: new(scriptPlan), gain: &gainPlan{1, 1}}
+	}
 	if c.FollowsScript {
 		return &stepBudget{script: new(scriptPlan)}
 	}
@@ -87,6 +91,9 @@ func (b *stepBudget) appendSnapshot(w *snapshotWriter) {
 	if b.script != nil {
 		w.putUints(b.script.end, b.script.length)
 	}
+	if b.gain != nil {
+		w.putUints(math.Float64bits(b.gain.agreement), math.Float64bits(b.gain.rateFactor))
+	}
 }
 
 // restoreSnapshot marks r as failed if a client that has had a round has no position.
@@ -98,6 +105,9 @@ func (b *stepBudget) restoreSnapshot(r *wire.Reader, clients []clientState) {
 	}
 	if b.script != nil {
 		b.script = &scriptPlan{r.Uint64(), r.Uint64()}
+	}
+	if b.gain != nil {
+		b.gain = &gainPlan{r.Float(), r.Float()}
 	}
 	for i := len(b.clients); i < len(clients); i++ {
 		r.Failed = r.Failed || clients[i].phase != absent && clients[i].phase != idle

@@ -69,6 +69,8 @@ type Config struct {
 	WeighsSteps bool
 	// FollowsScript says that a script's timeline is the step budget: see PlanVersion.
 	FollowsScript bool
+	// MeasuresGain says that the server optimiser is outer.Gain. It needs FollowsScript.
+	MeasuresGain bool
 	// HasProbes says that a client's first round may be a short one, which measures its speed.
 	HasProbes bool
 

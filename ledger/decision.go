@@ -120,6 +120,14 @@ func (c *Commit) listStepsAndWeights() (steps, weights []float64) {
 	return steps, weights
 }
 
+// listNorms returns the norm of each update.
+func (c *Commit) listNorms() (norms []float64) {
+	for _, u := range c.Updates {
+		norms = append(norms, u.Norm)
+	}
+	return norms
+}
+
 // Update describes an admitted update in a window, without its vector.
 type Update struct {
 	Client    uint32

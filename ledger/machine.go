@@ -118,8 +118,12 @@ func (m *Machine[T]) commit(d *Decision) {
 		if noise := m.Model.noise; noise != nil {
 			noise.Release(m.Model.sum.materialise(), d.Commit.Version, m.Ledger.bufferSize())
 		}
-		if pooled, isPooled := m.Model.optimiser.(outer.Pooled); isPooled {
-			m.Model.optimiser = pooled.ForRound(d.Commit.listStepsAndWeights())
+		switch o := m.Model.optimiser.(type) {
+		case outer.Pooled:
+			m.Model.optimiser = o.ForRound(d.Commit.listStepsAndWeights())
+		case outer.Gain:
+			steps, weights := d.Commit.listStepsAndWeights()
+			m.Model.optimiser = o.ForRound(steps, weights, d.Commit.listNorms(), m.Ledger.PlannedRateFactor())
 		}
 		m.Model.Commit(d.Commit.Scale, rate, d.Commit.MemorySamples)
 		m.reportStepToLedger(d)
@@ -131,6 +135,9 @@ func (m *Machine[T]) commit(d *Decision) {
 func (m *Machine[T]) reportStepToLedger(d *Decision) {
 	if m.Ledger.Measures() {
 		m.Ledger.Moved(m.Model.lastStepNorm)
+	}
+	if o, measuresGain := m.Model.optimiser.(outer.Gain); measuresGain {
+		m.Ledger.recordAgreement(o.ReadAgreement(m.Model.optimiserState.Scalars))
 	}
 	m.Ledger.memory.Observe((*memoryProbe[T])(m.Model))
 	if m.Model.diverged {

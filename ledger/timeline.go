@@ -11,6 +11,38 @@ type scriptPlan struct {
 	length uint64 // 0 until it is known
 }
 
+// gainPlan has what the planner and outer.Gain tell each other.
+type gainPlan struct {
+	agreement  float64 // after the newest version
+	rateFactor float64 // of the next version's rounds
+}
+
+// Agreement returns the agreement of the updates that outer.Gain has measured, or 1 with another optimiser.
+func (l *Ledger) Agreement() float64 {
+	if !l.config.MeasuresGain {
+		return 1
+	}
+	return l.budget.gain.agreement
+}
+
+func (l *Ledger) recordAgreement(agreement float64) {
+	if l.config.MeasuresGain {
+		l.budget.gain.agreement = agreement
+	}
+}
+
+// PlanRateFactor sets the factor of the scripts' learning rates for the next version. The commit needs it, since it cannot
+// compute it again if an update is lost. It requires Config.MeasuresGain.
+func (l *Ledger) PlanRateFactor(factor float64) { l.budget.gain.rateFactor = factor }
+
+// PlannedRateFactor returns the factor of PlanRateFactor, or 1.
+func (l *Ledger) PlannedRateFactor() float64 {
+	if !l.config.MeasuresGain {
+		return 1
+	}
+	return l.budget.gain.rateFactor
+}
+
 // PlanVersion sets the position of the next version on a timeline of the given length.
 func (l *Ledger) PlanVersion(position, length uint64) {
 	l.budget.script = &scriptPlan{position, length}

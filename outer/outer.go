@@ -31,7 +31,7 @@ type Step[T vec.Float] struct {
 }
 
 // Optimisers is the table of all optimisers.
-var Optimisers = kind.NewTable("outer optimiser", sgdKind, nesterovKind, adamKind, co2Kind, heLoCoKind, halpernKind, pooledKind)
+var Optimisers = kind.NewTable("outer optimiser", sgdKind, nesterovKind, adamKind, co2Kind, heLoCoKind, halpernKind, pooledKind, gainKind)
 
 // Linear is a stateless Optimiser whose step is x -= LR*gradient.
 type Linear interface{ LearningRate() float64 }

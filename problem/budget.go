@@ -12,6 +12,8 @@ type BudgetPosition struct {
 	Length uint64 `json:",omitzero"`
 	// Epoch has the steps of that timeline's epochs, if its script has stated them in batches.
 	Epoch uint64 `json:",omitzero"`
+	// RateFactor multiplies a prepared script's learning rates; 0 if the run does not raise them.
+	RateFactor float64 `json:",omitzero"`
 }
 
 // FindMiddle returns the share of a budget that is spent in the middle of the round. The part of

@@ -20,6 +20,8 @@ type Timeline struct {
 	// First is the script's number for its first epoch, or without epochs for its first step. The intervals of a script
 	// without epochs refer to its numbers. A script that resumes from its own checkpoint begins later, and ends as the run does.
 	First uint64 `json:"first,omitzero"`
+	// HasFixedRate says that the script's optimiser has no learning rate that weir could raise.
+	HasFixedRate bool `json:"fixed_rate,omitzero"`
 
 	Samples uint64 `json:"samples"` // of the data set, which every client must have
 	Split   string `json:"split"`   // identifies the samples, if the data set is a subset of another
@@ -30,6 +32,8 @@ const (
 	BatchesPerStepMetric    = "batches_per_step"
 	StepSecondsMetric       = "step_seconds"
 	ValidationSecondsMetric = "validation_seconds" // spent at the last boundary, if that has not been reported yet
+	ExchangeSecondsMetric   = "exchange_seconds"   // spent on the last round's copies of the model, and on saving its state
+	EndMetric               = "end_position"       // of the round, on the timeline
 	FirstBatchesMetric      = "first_batches"      // a checksum of the first batches of a process, reported once
 )
 

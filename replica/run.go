@@ -118,7 +118,11 @@ func (r *Run[T]) Version(c *ledger.Commit, wall float64) (record.VersionRow, err
 		if !j.Watch.HasRareReporter && !j.HidesSizes && !ownsBlocks(&r.config) {
 			j.Watch.HasRareReporter = j.raiseFinding(diagnose.CheckRareReporter(&r.config, r.Ledger, r.Done(c.Time)))
 		}
-		j.raiseFinding(j.Transfers.checkCost(c.Updates, j.Plans, &r.config))
+		if r.config.Problem.IsPrepared() {
+			j.raiseFinding(scriptTimeline[T]{r}.checkCost())
+		} else {
+			j.raiseFinding(j.Transfers.checkCost(c.Updates, j.Plans, &r.config))
+		}
 	}
 	row, err := j.recordVersion(c, r.Model.Motion(), wall, r.Evaluates(c))
 	if row.Version == zeroWeightsVersion && r.Ledger.Stopped() == "" {

@@ -47,7 +47,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		s.Clocks = append(s.Clocks, record.NewClock(c))
 	}
 	j.Machines.addToSummary(&s)
-	s.OverlappedSteps = j.Transfers.OverlappedSteps
+	s.OverlappedSteps, s.Gain = j.Transfers.OverlappedSteps, scriptTimeline[T]{r}.estimateGain()
 	s.LostRounds, s.DepartedClients = slices.Clone(j.Lost), r.listDepartedClients()
 	s.Clipping, s.DownloadLag = r.summariseClipping(), measureLag(j.LagMeter, r.Model)
 	r.summariseClassification(&s)

@@ -6,6 +6,7 @@ import (
 	"weir/internal/timeline"
 	"weir/ledger"
 	"weir/problem"
+	"weir/record"
 	"weir/vec"
 )
 
@@ -54,6 +55,7 @@ func (s scriptTimeline[T]) planRounds(d *ledger.Decision) {
 	request := timeline.Request{
 		Timeline: t, Position: position, End: r.Ledger.PlannedPosition(), Now: r.Ledger.Standing(d.Assign[0].Client).Assigned,
 		MaxSteps: r.config.Local.StepsBySpeed, StepFactor: r.config.Problem.StepFactor(),
+		MeasuresGain: r.config.MeasuresGain(), RaisesRate: r.config.RaisesRate() && !t.HasFixedRate, Agreement: r.Ledger.Agreement(),
 	}
 	for _, a := range d.Assign {
 		request.Clients = append(request.Clients, a.Client)
@@ -65,6 +67,12 @@ func (s scriptTimeline[T]) planRounds(d *ledger.Decision) {
 		if r.Problem.Timeline.CountsBatches && semantics.Has(r.Ledger.Rules(), semantics.CountedScripts) {
 			budget.Epoch = t.Epoch
 		}
+	}
+	if request.RaisesRate {
+		if request.End == position { // a machine that joins an open round gets the factor of the others
+			r.Ledger.PlanRateFactor(request.FindRateFactor(steps))
+		}
+		budget.RateFactor = r.Ledger.PlannedRateFactor()
 	}
 	r.Ledger.PlanVersion(end, budget.Length)
 	plans := &r.Journal.Plans
@@ -79,6 +87,26 @@ func (s scriptTimeline[T]) planRounds(d *ledger.Decision) {
 			Seq: r.Ledger.Standing(client).Seq, Base: r.Ledger.Version(), Steps: steps[i], Budget: budget, Assigned: request.Now,
 		}
 	}
+}
+
+// checkCost finds, once, that the rounds cost more than the machines can gain.
+func (s scriptTimeline[T]) checkCost() (none finding.Finding) {
+	j := s.run.Journal
+	training, cost, isCostly := j.Timeline.Forecast.FindCostlyRound()
+	if !isCostly || j.Transfers.HasWarned {
+		return none
+	}
+	j.Transfers.HasWarned = true
+	return finding.New(finding.CostlyTransfers, finding.Evidence{"transfer_seconds": cost, "training_seconds": training, "remedy": "model"})
+}
+
+// estimateGain returns nil unless the run measures its gain, and has had some rounds on several machines.
+func (s scriptTimeline[T]) estimateGain() *record.GainEstimate {
+	present, doubled := s.run.Journal.Timeline.Forecast.EstimateSpeedUp()
+	if !s.run.config.MeasuresGain() || present == 0 {
+		return nil
+	}
+	return &record.GainEstimate{SpeedUp: present, DoubledSpeedUp: doubled}
 }
 
 // FindPosition returns where a version that is to be evaluated stands on the script's timeline, or 0 without one.

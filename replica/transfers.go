@@ -87,16 +87,12 @@ func (t *Transfers) checkCost(updates []ledger.Update, plans RoundPlans, c *conf
 	}
 	training := float64(mostSteps * fastestStep)
 	round += training
-	isPrepared := c.Problem.IsPrepared()
-	isShortOnPurpose := !isPrepared && mostSteps < float64(c.Local.CountFullSteps()) // the last rounds of a budget
+	isShortOnPurpose := mostSteps < float64(c.Local.CountFullSteps()) // the last rounds of a budget
 	if isShortOnPurpose || training*math.Sqrt(total/mostSteps) >= round {
 		return none
 	}
 	t.HasWarned = true
-	evidence := finding.Evidence{"transfer_seconds": longestTransfer / 1e9, "training_seconds": training / 1e9, "remedy": "model"}
-	if isPrepared { // its rounds are already as long as the script's length allows
-		return finding.New(finding.CostlyTransfers, evidence)
-	}
+	evidence := finding.Evidence{"transfer_seconds": longestTransfer / 1e9, "training_seconds": training / 1e9}
 	evidence["remedy"], evidence["key"] = "rounds", "local.steps"
 	evidence["steps"] = math.Ceil(longestTransfer / fastestStep / maxOverlappedShare)
 	if c.Local.StepsBySpeed > 0 {

@@ -39,6 +39,10 @@ func newPageOrder(l loadedRun, c Comparison) pageOrder {
 func (o pageOrder) listLeadingSentences() []string {
 	result := o.run.withSitesHeadline(o.run.summarySentences(o.comparison))
 	delays := slices.Concat(describeIncidents(o.run.Loaded), o.comparison.Runs[0].DescribeCauses())
+	if g := o.run.Summary.Gain; g != nil {
+		gain := "Its training was " + g.Describe() + ", and " + g.DescribeMoreMachines() + ". Only weir run --compare measures the time to the same loss."
+		delays = slices.Insert(delays, 0, gain)
+	}
 	if o.hasFewMachines {
 		return slices.Concat(result[:1], delays, result[1:])
 	}

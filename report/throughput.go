@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -47,7 +48,8 @@ func MeasureThroughput(l *record.Loaded) *Throughput {
 		seconds, unfinished = l.Updates[len(l.Updates)-1].Arrived, nil
 	}
 	t := &Throughput{
-		Clients: make([]ClientThroughput, s.Clients), isPooled: l.Setting("outer.kind") == "pooled", speedsNote: describeSpeeds(l),
+		Clients: make([]ClientThroughput, s.Clients), isPooled: slices.Contains([]string{"pooled", "gain"}, l.Setting("outer.kind")),
+		speedsNote: describeSpeeds(l),
 	}
 	taken, training, observed := make([]float64, s.Clients), make([]float64, s.Clients), make([]float64, s.Clients)
 	for i := range observed {

@@ -131,10 +131,11 @@ type request struct {
 
 	Spent *uint64 `json:"spent,omitempty"` // see problem.BudgetPosition; nil without a budget
 	Pace  float64 `json:"pace,omitzero"`
-	// Span, Length and Epoch are sent only to a prepared script.
-	Span   uint64 `json:"span,omitzero"`
-	Length uint64 `json:"length,omitzero"`
-	Epoch  uint64 `json:"epoch,omitzero"`
+	// These are sent only to a prepared script.
+	Span       uint64  `json:"span,omitzero"`
+	Length     uint64  `json:"length,omitzero"`
+	Epoch      uint64  `json:"epoch,omitzero"`
+	RateFactor float64 `json:"rate_factor,omitzero"`
 
 	Overlap int `json:"overlap,omitzero"` // see problem.Round
 

@@ -34,6 +34,11 @@ func (k Key) buildExample(all []Key) string {
 				add("problem.command", "[python, train.py]")
 				add("problem.kind", "program")
 			}
+			if slices.Contains(set, [2]string{"outer.kind", "gain"}) {
+				add("problem.prepared", "true")
+				add("problem.command", "[python, train.py]")
+				add("problem.kind", "program")
+			}
 			if slices.Contains(set, [2]string{"local.schedule.kind", "budget"}) {
 				add("stop.steps", "1000")
 			}

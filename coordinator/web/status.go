@@ -35,6 +35,8 @@ type Status struct {
 	StepBudget   uint64   `json:"step_budget,omitzero"`
 	Samples      uint64   `json:"samples,omitzero"`
 	LearningRate *float64 `json:"learning_rate,omitempty"`
+	// Gain is nil unless the run measures it.
+	Gain *record.GainEstimate `json:"gain,omitempty"`
 	// EvaluatedVersion is the version of Metrics; nil if there are none.
 	EvaluatedVersion *uint64 `json:"evaluated_version,omitempty"`
 

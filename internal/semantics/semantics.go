@@ -231,6 +231,8 @@ const (
 	PrimaryMetricsDiverge Behaviour = Release090
 	// CountedScripts sends a prepared script the steps of an epoch, so that it may begin at any number.
 	CountedScripts Behaviour = Release090
+	// MeasuredGain provides outer.kind: gain, whose snapshots have the measured agreement and the planned rate factor.
+	MeasuredGain Behaviour = Release090
 	// DataSamples adds a sample of a prepared script's data to the problem's description in the log.
 	DataSamples Behaviour = Release090
 )

@@ -1,6 +1,7 @@
 // Package timeline plans the rounds of a script that calls weir.prepare. The run follows the steps that the script takes
-// alone. For machines of the total speed S, in units of the fastest, a round in which the fastest takes H steps advances
-// the run by H sqrt(S) of them: pooled momentum makes that distance. See docs/one-script.md#how-it-works.
+// alone. A round in which the fastest machine takes H steps advances the run by H times a pace. That pace follows from the
+// gain that outer.Gain has measured. With outer.Pooled it is sqrt(S), for machines of the total speed S in units of the fastest.
+// See docs/one-script.md#how-it-works.
 package timeline
 
 import (
@@ -9,11 +10,15 @@ import (
 	"slices"
 
 	"weir/fleet"
+	"weir/outer"
 	"weir/problem"
 )
 
 const (
-	// A run has the root of its length as rounds, and at least usualRounds: the momentum builds up over the first ones.
+	// MinRoundSteps is the shortest round of the fastest machine, if the scripts raise their rate. Shorter rounds gain little,
+	// and lose more to uneven steps.
+	MinRoundSteps = 4
+	// Otherwise a run has the root of its length as rounds, and at least usualRounds: the momentum builds up over the first ones.
 	usualRounds = 20
 	// Slow transfers and slow machines lengthen the rounds, but leave at least minRounds.
 	minRounds = 16
@@ -33,6 +38,7 @@ type Planner struct {
 	BatchesPerStep uint64 // 0 until the first update
 	Clients        []Client
 	Boundaries     []Boundary // the newest ones
+	Forecast       Forecast
 }
 
 // Client has the times of one client, in nanoseconds.
@@ -134,6 +140,9 @@ type Request struct {
 	Now        int64
 	MaxSteps   int     // of the fastest client
 	StepFactor float64 // problem.step_factor
+
+	MeasuresGain, RaisesRate bool
+	Agreement                float64 // see outer.Gain
 }
 
 // Plan returns the position of the next version, and each client's steps. A client with 0 steps skips the round,
@@ -149,10 +158,14 @@ func (p *Planner) Plan(r Request) (end uint64, steps []int) {
 		span = chooseSpan(r, machines)
 	}
 	// Machines that are still busy lower the speed of this round, which therefore takes more steps.
-	fastest := countFastestSteps(r, span, sumSpeeds(machines, math.Inf(1)))
-	fastest = countFastestSteps(r, span, sumSpeeds(machines, float64(fastest)))
+	fastest := countFastestSteps(r, span, r.findPace(machines, math.Inf(1)))
+	fastest = countFastestSteps(r, span, r.findPace(machines, float64(fastest)))
 	for _, m := range machines {
-		steps[m.index] = m.countSteps(fastest)
+		steps[m.index] = m.countSteps(fastest, r.MeasuresGain)
+	}
+	if r.End == r.Position && len(machines) > 1 {
+		p.Forecast.record(r, machines, steps, span)
+		p.Forecast.StepNanos = p.Clients[r.Clients[machines[0].index]].Step
 	}
 	return r.Position + span, steps
 }
@@ -165,11 +178,18 @@ type machine struct {
 	delay    float64 // by which it ends its validation later than the fastest machine
 }
 
-func (m machine) countSteps(fastestSteps int) int {
-	if m.delay == 0 {
+// countSteps returns the machine's steps in a round. In a short round, rounding down would cost an almost equal machine a large share.
+func (m machine) countSteps(fastestSteps int, roundsToNearest bool) int {
+	steps := max(0, float64(fastestSteps)-m.delay) / m.step
+	switch {
+	case roundsToNearest && m.delay == 0:
+		return int(max(1, math.Round(steps)))
+	case roundsToNearest:
+		return int(math.Round(steps))
+	case m.delay == 0:
 		return fleet.StepsBySpeed(fastestSteps, 1, m.step)
 	}
-	return int(max(0, float64(fastestSteps)-m.delay) / m.step)
+	return int(steps)
 }
 
 // listMachines returns those of the clients whose speed is known, the fastest first.
@@ -228,14 +248,26 @@ func sumSpeeds(machines []machine, fastestSteps float64) (speed float64) {
 	return speed
 }
 
-func countFastestSteps(r Request, span uint64, speed float64) int {
-	return int(min(float64(r.MaxSteps), max(1, math.Round(float64(span)*r.StepFactor/math.Sqrt(speed)))))
+// findPace returns the script's steps that one of the fastest machine replaces, in a round in which it takes the given steps.
+func (r Request) findPace(machines []machine, fastestSteps float64) float64 {
+	speed := sumSpeeds(machines, fastestSteps)
+	if !r.MeasuresGain {
+		return math.Sqrt(speed)
+	}
+	return min(speed, outer.FindPace(findShape(machines).FindGain(r.Agreement)))
+}
+
+func countFastestSteps(r Request, span uint64, pace float64) int {
+	return int(min(float64(r.MaxSteps), max(1, math.Round(float64(span)*r.StepFactor/pace))))
 }
 
 // chooseSpan divides the way to the next boundary into equal rounds, and returns the length of the first.
 func chooseSpan(r Request, machines []machine) uint64 {
-	length, gain := float64(r.Timeline.Steps), math.Sqrt(sumSpeeds(machines, math.Inf(1)))/r.StepFactor
+	length, gain := float64(r.Timeline.Steps), r.findPace(machines, math.Inf(1))/r.StepFactor
 	span := length / max(usualRounds, math.Sqrt(length))
+	if r.RaisesRate && len(machines) > 1 {
+		span = gain * MinRoundSteps
+	}
 	for _, m := range machines { // the slowest needs the time for a step
 		span = max(span, gain*max(m.step, m.overhead/maxOverheadShare))
 	}

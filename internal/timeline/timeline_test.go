@@ -114,6 +114,8 @@ func TestRoundsTileTheTimeline(t *testing.T) {
 		r := newRequest(clients, 0)
 		r.Timeline = problem.Timeline{Steps: 1 + random.Uint64N(3000), Epoch: 1 + random.Uint64N(500), InEpoch: random.Uint64N(100)}
 		r.Timeline.Intervals, r.MaxSteps = []uint64{1 + random.Uint64N(700)}, 1+random.IntN(100)
+		r.MeasuresGain = random.IntN(2) == 0
+		r.RaisesRate, r.Agreement = r.MeasuresGain && random.IntN(2) == 0, 2*random.Float64()
 		for r.Position < r.Timeline.Steps {
 			end, steps := p.Plan(r)
 			if end <= r.Position || end > r.Timeline.FindBoundary(r.Position) || slices.Max(steps) < 1 || slices.Max(steps) > r.MaxSteps {

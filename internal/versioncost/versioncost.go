@@ -69,6 +69,9 @@ func New(c config.Config, n int) (*Workload, error) {
 	return w, nil
 }
 
+// UpdateBytes returns the size of the newest update.
+func (w *Workload) UpdateBytes() int { return len(w.update) }
+
 // Measure times the given number of versions.
 func (w *Workload) Measure(ctx context.Context, name string, versions int) (Result, error) {
 	for i := range warmUpVersions + versions {

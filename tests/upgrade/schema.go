@@ -132,7 +132,7 @@ func (p *releasePair) schemaCases(ctx context.Context) (cases []runCase, err err
 			if example["outer.schedule.kind"] == "budget" { // the schema lists it, and the config refuses it by name
 				continue
 			}
-			if example["problem.prepared"] == "true" { // it needs a script, as in the family prepared
+			if example["problem.prepared"] == "true" || example["outer.kind"] == "gain" { // it needs a script, as in the family prepared
 				continue
 			}
 			needsPython := strings.Contains(text, "[python,")

@@ -2,6 +2,7 @@
 package alone
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -113,6 +114,17 @@ func NewOutcome(l *record.Loaded, name, log string, result trainer.ScriptResult)
 type Machine struct {
 	Client      int
 	StepSeconds float64
+}
+
+// FindExchange returns the shortest time that a script has spent on a round besides its steps. A stall only adds to that time.
+func FindExchange(l *record.Loaded) (shortest time.Duration) {
+	for _, u := range l.Updates {
+		if seconds, _ := readMetric(u, problem.ExchangeSecondsMetric); seconds > 0 {
+			own := time.Duration(seconds * float64(time.Second))
+			shortest = min(cmp.Or(shortest, own), own)
+		}
+	}
+	return shortest
 }
 
 // FindFastest returns the fastest of the clients that stayed until the end of a run.

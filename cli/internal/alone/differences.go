@@ -7,6 +7,7 @@ import (
 
 	"weir/cli/internal/display"
 	"weir/internal/words"
+	"weir/problem"
 	"weir/record"
 )
 
@@ -38,7 +39,7 @@ func listFileDifferences(own, other map[string]int64) (lines []string) {
 	for _, name := range ListNames(own) {
 		size, isShared := other[name]
 		switch {
-		case isEventFile(name):
+		case isIncidental(name):
 		case !isShared:
 			onlyAlone = append(onlyAlone, name)
 		case float64(max(size, own[name])) > maxSizeRatio*float64(min(size, own[name])):
@@ -46,7 +47,7 @@ func listFileDifferences(own, other map[string]int64) (lines []string) {
 		}
 	}
 	for _, name := range ListNames(other) {
-		if _, isShared := own[name]; !isShared && !isEventFile(name) {
+		if _, isShared := own[name]; !isShared && !isIncidental(name) {
 			onlyInRun = append(onlyInRun, name)
 		}
 	}
@@ -58,8 +59,10 @@ func listFileDifferences(own, other map[string]int64) (lines []string) {
 	return lines
 }
 
-// isEventFile reports whether a file is TensorBoard's, whose name has the time and the process.
-func isEventFile(name string) bool { return strings.Contains(name, "events.out.tfevents.") }
+// isIncidental reports whether a file is TensorBoard's, whose name has the time and the process, or weir's mark of a checkpoint.
+func isIncidental(name string) bool {
+	return strings.Contains(name, "events.out.tfevents.") || strings.HasSuffix(name, "/.weir-result")
+}
 
 // rateInterval has the lowest and the highest learning rate of the script alone, from a step until the next interval.
 type rateInterval struct {
@@ -69,7 +72,7 @@ type rateInterval struct {
 }
 
 const (
-	// positionMargin is the share of the timeline by which the estimated position of a round may be wrong.
+	// positionMargin is the share of the timeline by which a step's place may differ, as after a skipped step.
 	positionMargin = 0.03
 	// A rate differs if it is off by more than rateTolerance, and by more than peakTolerance of the highest rate.
 	rateTolerance = 0.05
@@ -79,7 +82,7 @@ const (
 
 // describeRateDifference names the first round whose learning rate the script alone does not have at about that step, or returns "".
 func describeRateDifference(l *record.Loaded, baseline Outcome) string {
-	ends := estimatePositions(l)
+	ends := readPositions(l)
 	if len(baseline.rates) == 0 || len(ends) == 0 {
 		return ""
 	}
@@ -117,25 +120,13 @@ func findRateRange(rates []rateInterval, from, to float64) (low, high float64) {
 	return low, high
 }
 
-// estimatePositions returns the share of the run's timeline at which each version stands. A round advances by the
-// steps of its fastest machine times the root of the total speed: see docs/one-script.md#how-it-works.
-func estimatePositions(l *record.Loaded) (shares []float64) {
-	count := int(l.Summary.Versions) + 1
-	if len(l.Updates) >= record.KeptUpdates {
-		return nil
-	}
-	longest, total := make([]float64, count), make([]float64, count)
+// readPositions returns the share of the run's timeline at which each version stands, or nil if the scripts do not report it.
+func readPositions(l *record.Loaded) (shares []float64) {
 	for _, u := range l.Updates {
-		if v := int(u.Version); v > 0 && v < count {
-			longest[v], total[v] = max(longest[v], float64(u.Steps)), total[v]+float64(u.Steps)
+		if end, isReported := readMetric(u, problem.EndMetric); isReported && u.Version > 0 {
+			shares = append(shares, make([]float64, max(0, int(u.Version)+1-len(shares)))...)
+			shares[u.Version] = end / float64(max(1, l.Summary.Steps))
 		}
-	}
-	shares = make([]float64, count)
-	for v := 1; v < count; v++ {
-		shares[v] = shares[v-1] + math.Sqrt(longest[v]*total[v])
-	}
-	for v := range shares {
-		shares[v] /= max(1, shares[count-1])
 	}
 	return shares
 }

@@ -222,6 +222,9 @@ func formatSteps(s replica.Spending, open problem.RoundSteps) (text string) {
 	if s.Budget > 0 {
 		text = fmt.Sprintf("  step %d/%d", s.Steps, s.Budget)
 	}
+	if s.Gain != nil {
+		text += fmt.Sprintf("  estimated gain %.1f (%.1f on twice the machines)", s.Gain.SpeedUp, s.Gain.DoubledSpeedUp)
+	}
 	if open.Planned > 0 {
 		text += fmt.Sprintf("  in rounds %d/%d steps", open.Done, open.Planned)
 	}
@@ -330,7 +333,7 @@ func formatClusterState(s web.Status) string {
 		return v, measured
 	}
 	evaluated := *cmp.Or(s.EvaluatedVersion, &s.Version) // nodes of earlier releases do not say
-	spending := replica.Spending{Steps: s.Steps, Budget: s.StepBudget, Samples: s.Samples, LearningRate: s.LearningRate}
+	spending := replica.Spending{Steps: s.Steps, Budget: s.StepBudget, Samples: s.Samples, LearningRate: s.LearningRate, Gain: s.Gain}
 	stale := ""
 	if !math.IsNaN(s.Staleness) {
 		stale = "  staleness " + console.FormatNumber(s.Staleness)

@@ -63,6 +63,7 @@ var prerequisites = []struct {
 }{
 	{"problem.kind", trainerSettings},
 	{"needs a trainer", trainerSettings},
+	{"without problem.prepared", draft{"problem.prepared": "true", "problem.kind": "program", "problem.command": "[python, train.py]"}},
 	{"problem.blocks", draft{"problem.blocks": "true"}},
 	{"aggregate.kind", draft{"aggregate.kind": "fedavg"}},
 	{"aggregate.kind", draft{"aggregate.kind": "fedbuff"}},

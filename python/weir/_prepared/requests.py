@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -60,6 +61,8 @@ class TimelineRequests:
         evaluator = Evaluator(site.job.ranks, self.module, model, None, {}, True, 1)
         self.requests = Requests(site.connection, evaluator, site.ending)
         self.held_weights = HeldWeights()
+        self.exchange_seconds = self._send_seconds = 0.0
+        """The time of the last `send_update`, and of the newest `load` after it."""
         self._kept = Kept(site.job.ranks, self.module, self._optimizers, keep)
         noise = NoiseGuard(site.welcome["kind"], only_warns=True)
         self.exchange = Exchange(
@@ -108,16 +111,20 @@ class TimelineRequests:
 
     def load(self) -> None:
         """Gives the module the version of the open request, or the final model."""
+        began = time.monotonic()
         self.module.follow(self.module.index.model)
         self.exchange.load_version()
         self.held_weights.begin_round()
+        self.exchange_seconds = self._send_seconds and self._send_seconds + time.monotonic() - began
 
     def send_update(self, request: Request, report: Report) -> None:
         """Answers a round with the trained model, and the name of the state that belongs to it."""
+        began = time.monotonic()
         self.exchange.store_model()
         self._unsaved_state.warn_of_changes()
         self.held_weights.end_round(self._optimizers)
         self.exchange.send_update(report, self.exchange.save_state(request.message["round"]))
+        self._send_seconds = time.monotonic() - began
 
     def send_metrics(self, metrics: Mapping[str, float]) -> None:
         """Answers a validation. Without metrics, this site has no part in it."""

@@ -8,7 +8,6 @@ takes a script to its validation when there is nothing to train, or shows which 
 from __future__ import annotations
 
 import enum
-import time
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -21,9 +20,11 @@ from weir._prepared.boundaries import Boundaries
 from weir._prepared.data import SiteBatches
 from weir._prepared.habits import OWN_MODEL_ADVICE
 from weir._prepared.placement import Placement
+from weir._prepared.rate_factor import RateFactor, has_usual_rate
 from weir._prepared.requests import Request, TimelineRequests
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
+from weir._prepared.step_timer import StepTimer
 from weir._prepared.steps import StepWatch
 from weir._prepared.validations import Validations
 from weir._protocol import semantics
@@ -48,25 +49,12 @@ class _Round:
     """The round that the script trains."""
 
     request: Request
-    began: float
+    steps: int = 0
     batches: int = 0
-    first_step_batches: int = 0
-    first_step_ended: float = 0.0
-
-    def count_step(self, batches: int) -> None:
-        self.batches += batches
-        if not self.first_step_batches:
-            self.first_step_batches, self.first_step_ended = batches, time.monotonic()
 
     def count_steps(self, unit: float) -> int:
         """Returns the steps so far, in those of the timeline."""
         return max(1, min(self.request.steps, round(self.batches / unit)))
-
-    def measure_batch(self) -> float:
-        """Leaves out the first of several steps, which may have started the loader's workers."""
-        if later := self.batches - self.first_step_batches:
-            return (time.monotonic() - self.first_step_ended) / later
-        return (self.first_step_ended - self.began) / self.batches
 
 
 class Timeline:
@@ -90,6 +78,8 @@ class Timeline:
         """Removes what weir has installed in torch, at the end of training."""
         self.hooks.callback(schedulers.release)
         self.steps = StepWatch(schedulers.optimizers, model, self._check_step, self.hooks)
+        self._rate_factor = RateFactor(schedulers.optimizers, self.hooks)
+        self._timer = StepTimer(model)
         self._site, self._model, self._schedulers = site, model, schedulers
         self._batches, self._averages = batches, averages
         self._validations = Validations()
@@ -138,7 +128,8 @@ class Timeline:
             self._site, self._model, schedulers.optimizers, [*own, *keep]
         )
         self._unnamed_averages = UnnamedAverages(self._requests.module, schedulers.optimizers)
-        self._requests.describe({**boundaries.describe(), **data}, metrics or {})
+        fixed = {} if all(map(has_usual_rate, schedulers.optimizers)) else {"fixed_rate": True}
+        self._requests.describe({**boundaries.describe(), **data, **fixed}, metrics or {})
         self._site.exit_handler.watch_rounds(self, self._site.rules, is_unlimited=True)
         self._site.exit_handler.end_training = self.end_training
         return self._requests
@@ -393,7 +384,9 @@ class Timeline:
         self._load_version()
         self._requests.exchange.begin_steps(int(self._request.message["seed"]))
         self.losses = Losses()
-        return _Round(self._request, time.monotonic())
+        self._rate_factor.begin_round(self._request.message.get("rate_factor", 1.0))
+        self._timer.begin_round()
+        return _Round(self._request)
 
     def _load_version(self) -> None:
         self._observe_averages()
@@ -408,7 +401,8 @@ class Timeline:
 
     def _count_step(self, round: _Round) -> None:
         placement, exchange = self._placement, self._requests.exchange
-        round.count_step(placement.last_size)
+        round.steps, round.batches = round.steps + 1, round.batches + placement.last_size
+        self._timer.count_step(placement.last_size)
         exchange.show_steps(round.count_steps(placement.unit), round.request.steps)
         self._requests.held_weights.record_step(self._schedulers.optimizers[-1])
         self._skipped_steps.record_overflow(self.steps.overflow)
@@ -421,9 +415,11 @@ class Timeline:
         batches = self._batches
         metrics = {
             "lr": float(self._schedulers.optimizers[0].param_groups[0].get("lr") or 0),
+            "end_position": round.request.end,
             "batches_per_step": self.batches_per_step,
-            "step_seconds": round.measure_batch() * placement.unit,
+            "step_seconds": self._timer.end_round(round.steps) * placement.unit,
             "validation_seconds": self._validations.take_seconds() or None,
+            "exchange_seconds": self._requests.exchange_seconds or None,
         }
         if isinstance(batches, SiteBatches) and (checksum := batches.first_batches.take_checksum()):
             metrics["first_batches"] = checksum

@@ -10,6 +10,7 @@ import torch
 from numpy.typing import NDArray
 
 from weir._protocol import semantics
+from weir._protocol.checks import check
 from weir._protocol.layout import Layout
 from weir._protocol.notices import UnsupportedError, warn
 from weir._torch.change_detection import Constants
@@ -385,6 +386,7 @@ class Module:
         self._initial_buffers.pop(bound, None)
         self.frozen.forget(bound)
 
+    @check
     def _warn_if_replaced(self, model: Any) -> None:
         if self._warned or not isinstance(model, torch.nn.Module):
             return

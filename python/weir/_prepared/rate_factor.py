@@ -1,0 +1,73 @@
+"""Raises the learning rate within an optimiser's step, where the script does not see it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack
+from typing import Any
+
+import torch
+
+PRIVATE_FIELDS = ("_optimizer_step_pre_hooks", "_optimizer_step_post_hooks")
+"""The attributes of an optimiser that are not public."""
+
+
+def has_usual_rate(optimizer: Any) -> bool:
+    """Returns whether an optimiser's step is proportional to its `lr`, which it does not adapt."""
+    if isinstance(optimizer, torch.optim.Rprop | torch.optim.LBFGS):
+        return False
+    return not any(
+        group.get("lr") is None or group.get("relative_step") or "d0" in group  # as in Prodigy
+        for group in optimizer.param_groups
+    )
+
+
+class RateFactor:
+    """Multiplies the rates after the script's hooks and its closure, and restores them first."""
+
+    def __init__(self, optimizers: Sequence[Any], hooks: ExitStack) -> None:
+        self.value = 1.0
+        self._raised: list[tuple[dict[str, Any], Any, Any]] = []  # each group, with both rates
+        self._hooks: list[tuple[Any, int, int]] = []
+        for optimizer in filter(has_usual_rate, optimizers):
+            before = hooks.enter_context(optimizer.register_step_pre_hook(self._before_step))
+            after = hooks.enter_context(optimizer.register_step_post_hook(self._restore_rates))
+            self._hooks.append((optimizer, before.id, after.id))
+
+    def begin_round(self, value: float) -> None:
+        """Sets the factor, and makes weir's hooks the innermost ones."""
+        self.value = value
+        for optimizer, before, after in self._hooks:
+            optimizer._optimizer_step_pre_hooks.move_to_end(before)
+            optimizer._optimizer_step_post_hooks.move_to_end(after, last=False)
+
+    def _before_step(self, optimizer: Any, args: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        if self.value == 1:
+            return None
+        self._raise_rates(optimizer)
+        if callable(named.get("closure")):
+            return args, named | {"closure": self._hide_from(named["closure"], optimizer)}
+        if len(args) > 1 and callable(args[1]):  # the first is the optimiser
+            return (args[0], self._hide_from(args[1], optimizer), *args[2:]), named
+        return None
+
+    def _hide_from(self, closure: Callable[[], Any], optimizer: Any) -> Callable[[], Any]:
+        def run_closure() -> Any:  # Lightning runs the whole training step here
+            self._restore_rates()
+            loss = closure()
+            self._raise_rates(optimizer)
+            return loss
+
+        return run_closure
+
+    def _raise_rates(self, optimizer: Any) -> None:
+        self._restore_rates()  # a subclass's step may call that of its base
+        self._raised = [(g, g["lr"], g["lr"] * self.value) for g in optimizer.param_groups]
+        for group, _, raised in self._raised:
+            group["lr"] = raised
+
+    def _restore_rates(self, *_: Any) -> None:
+        for group, own, raised in self._raised:
+            if group["lr"] is raised:  # otherwise the optimiser has set a rate itself
+                group["lr"] = own
+        self._raised = []
