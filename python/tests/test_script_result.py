@@ -128,3 +128,8 @@ def test_a_trainer_that_evaluates_only_at_its_end_is_compared(tmp_path: Path) ->
     assert "fall in loss since the first training loss" in ended.stdout
     assert "Both sides have the same files" in ended.stdout
     assert (tmp_path / "runs/t-1/trainers/0.files/out/checkpoint-120").is_dir()
+    # Under 0.8.0 the folder stayed empty, so a script that resumes by itself could run again.
+    resuming = TRAINER.replace("train()", "train(resume_from_checkpoint='a/out/checkpoint-120')")
+    (tmp_path / "t.py").write_text(resuming)
+    ended = run_weir(tmp_path, "run", "--simulate=1", "--", sys.executable, "t.py")
+    assert ended.returncode == 0 and "trains from the beginning" in ended.stderr, ended.stderr

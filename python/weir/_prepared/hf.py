@@ -16,7 +16,7 @@ from weir._prepared.boundaries import Boundaries
 from weir._prepared.data import open_site_batches
 from weir._prepared.data_description import describe_trainer_data
 from weir._prepared.kept import adapt_kept
-from weir._prepared.output_folders import TransformersOutput
+from weir._prepared.output_folders import TransformersOutput, is_earlier_result
 from weir._prepared.placement import place_trainer
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
@@ -75,6 +75,7 @@ class TimelineCallback(transformers.TrainerCallback):
         self._is_first_step = True
         for name in PRIVATE_METHODS:
             setattr(trainer, name, getattr(self, "_" + name.lstrip("_")))
+        self._own_train, trainer.train = trainer.train, self._train
 
     @property
     def timeline(self) -> Timeline:
@@ -143,6 +144,19 @@ class TimelineCallback(transformers.TrainerCallback):
     def on_log(self, args: Any, state: Any, control: Any, **named: Any) -> None:
         """Notes the mean training loss, for a script that never evaluates."""
         self._site.record_final(_select_train_loss(named.get("logs") or {}))
+
+    def _train(self, resume_from_checkpoint: Any = None, *args: Any, **named: Any) -> Any:
+        """Lets a script that resumes from its newest checkpoint run a second time."""
+        if is_earlier_result(resume_from_checkpoint, self._trainer.args.output_dir):
+            resume_from_checkpoint = None
+            warn(
+                "checkpoint_not_resumed",
+                "resume_from_checkpoint names the result of an earlier run, so this run trains "
+                "from the beginning. To continue from that model, load it with from_pretrained",
+            )
+        if resume_from_checkpoint is None and not args:
+            return self._own_train(**named)
+        return self._own_train(resume_from_checkpoint, *args, **named)
 
     def _set_step(self, step: int) -> None:
         state = self._trainer.state
