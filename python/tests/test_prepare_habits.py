@@ -92,6 +92,7 @@ def test_alone_the_numbers_are_the_scripts_own():
     assert seen == [(1, 0, 0), (1, 0, 1), (1, 1, 2), (2, 2, 0), (2, 2, 1), (2, 3, 2)]
     assert (loader.step, loader.machine) == (3, 0) and not optimizer._optimizer_step_post_hooks
     assert list(weir.prepare(model, optimizer).range(2, 5, every=3)) == [2, 3, 4]
+    assert weir.prepare(model, optimizer, range(0, 100, 20)).step == 0
 
 
 @pytest.mark.parametrize("version", ["this", "3.10", "3.14"])

@@ -160,7 +160,8 @@ class Loader:
             **metrics: Numbers or tensors, such as `val_loss=0.4`.
 
         """
-        numbers = {name: float(value) for name, value in metrics.items() if value is not None}
+        given = ((name, value) for name, value in metrics.items() if value is not None)
+        numbers = {name: float(x.detach() if hasattr(x, "detach") else x) for name, x in given}
         (self._alone.record if self._loop is None else self._loop.timeline).report(numbers)
 
     def __iter__(self) -> Iterator[Any]:
@@ -181,7 +182,9 @@ class Loader:
 
     def __getattr__(self, name: str) -> Any:
         loader = object.__getattribute__(self, "_loader")
-        if name not in ("step", "batch", "machine") or hasattr(loader, name):
+        # A DataLoader's own attribute comes first, but not the step of a range of batches.
+        is_loaders = hasattr(loader, "dataset") and hasattr(loader, name)
+        if is_loaders or name not in ("step", "batch", "machine"):
             return getattr(loader, name)
         return getattr(self._alone, name) if self._loop is None else self._loop.tell(name)
 

@@ -215,7 +215,8 @@ def _check_arguments(model: Any, optimizers: Sequence[Any], schedulers: Sequence
     if not (hasattr(model, "named_parameters") and are_optimizers):
         raise UnsupportedError(
             "weir.prepare takes the torch module, its optimiser, the loader and the schedulers, in "
-            "this order. For several modules or optimisers, pass lists"
+            "this order. For several modules or optimisers, pass lists. A script that updates "
+            "its weights by hand needs an optimiser, such as torch.optim.SGD"
         )
     for parameter_name, parameter in model.named_parameters():
         if torch.nn.parameter.is_lazy(parameter):
