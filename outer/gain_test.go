@@ -82,7 +82,8 @@ func TestGainHasFixedBits(t *testing.T) {
 		factor := NewRoundShape(steps, nil).FindRateFactor(Gain{}.ReadAgreement(m.Scalars))
 		x = stepWithUpdates(m, steps, [][]float64{{1, 2, -3}, {0.7, -1.1, 0.3}, {-0.9, 0.1, 0.2}, {0.1, 0.3, 0.7}}, factor)
 	}
-	if got, want := [2]uint64{math.Float64bits(m.Scalars[0]), math.Float64bits(x[0])}, [2]uint64{0x3fdce99ee75e47f3, 0xbff2dce809ca7700}; got != want {
+	want := [2]uint64{0x3fdce99ee75e47f3, 0xbff2dce809ca7700}
+	if got := [2]uint64{math.Float64bits(m.Scalars[0]), math.Float64bits(x[0])}; got != want {
 		t.Errorf("the bits are %#x, want %#x", got, want)
 	}
 }
