@@ -133,3 +133,29 @@ def test_a_trainer_that_evaluates_only_at_its_end_is_compared(tmp_path: Path) ->
     (tmp_path / "t.py").write_text(resuming)
     ended = run_weir(tmp_path, "run", "--simulate=1", "--", sys.executable, "t.py")
     assert ended.returncode == 0 and "trains from the beginning" in ended.stderr, ended.stderr
+
+
+LIGHTNING = """
+import os, lightning, torch, weir.lightning
+class Net(lightning.LightningModule):
+    def __init__(self):
+        super().__init__(); self.line = torch.nn.Linear(4, 1)
+    def training_step(self, x): return self.line(x).square().mean()
+    def test_step(self, x): pass
+    def configure_optimizers(self): return torch.optim.SGD(self.parameters(), 0.1)
+data = torch.utils.data.DataLoader(torch.randn(40, 4), 2, shuffle=True)
+trainer = weir.lightning.prepare(lightning.Trainer(max_epochs=2))
+trainer.fit(Net(), data)
+path = trainer.checkpoint_callback.best_model_path
+trainer.test(dataloaders=data, ckpt_path="best")
+assert os.path.samefile(path, trainer.checkpoint_callback.best_model_path)
+assert os.path.relpath(path).startswith("lightning_logs")
+"""
+
+
+@full
+def test_a_checkpoint_of_lightning_names_the_scripts_own_paths(tmp_path: Path) -> None:
+    pytest.importorskip("lightning")
+    (tmp_path / "t.py").write_text(LIGHTNING)
+    ended = run_weir(tmp_path, "run", "--simulate=1", "--", sys.executable, "t.py")
+    assert ended.returncode == 0, ended.stderr

@@ -111,8 +111,9 @@ class TimelineHooks:
         else:
             self.on_test_end(trainer, module)
 
-    def on_save_checkpoint(self, *_: Any) -> None:
-        """Names a checkpoint that does not hold a global model."""
+    def on_save_checkpoint(self, trainer: Any, module: Any, checkpoint: Any) -> None:
+        """Keeps weir's folders out of a checkpoint, and names one that holds no global model."""
+        self._output.translate_checkpoint(checkpoint)
         timeline = self._fetcher and self._fetcher.timeline
         if timeline and not (timeline.is_at_boundary or timeline.has_ended):
             warn(

@@ -10,8 +10,9 @@ import contextlib
 import itertools
 import os
 import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 from weir._prepared.site import Site
@@ -175,10 +176,7 @@ class LightningOutput:
 
     def publish(self) -> list[MovedFolder]:
         """Copies the files so far, and returns the folders that have got them."""
-        folders = {folder.own: folder for _, folder in self._savers}
-        for logger, own in self._loggers:
-            folders[own] = MovedFolder(self._site, own, logger.log_dir)
-        return [folder for folder in folders.values() if folder.publish()]
+        return [folder for folder in self._list_folders() if folder.publish()]
 
     def restore(self) -> None:
         """Runs when the trainer has saved its last file."""
@@ -186,6 +184,22 @@ class LightningOutput:
         for saver, named in self._savers:
             for folder in sorted(published, key=lambda folder: folder.own != named.own):
                 _translate_saver(saver, folder)
+
+    def translate_checkpoint(self, checkpoint: Mapping[str, Any]) -> None:
+        """Gives a checkpoint the script's paths, which `test` and `validate` restore from it."""
+        folders = self._list_folders()
+        for saver, named in self._savers:
+            if state := checkpoint.get("callbacks", {}).get(saver.state_key):
+                saved = SimpleNamespace(**state)
+                for folder in sorted(folders, key=lambda folder: folder.own != named.own):
+                    _translate_saver(saved, folder)
+                state.update(vars(saved))
+
+    def _list_folders(self) -> list[MovedFolder]:
+        folders = {folder.own: folder for _, folder in self._savers}
+        for logger, own in self._loggers:
+            folders[own] = MovedFolder(self._site, own, logger.log_dir)
+        return list(folders.values())
 
     def _move(self, saver: Any, own: str, moved: str) -> MovedFolder:
         counts_versions = getattr(saver, "_enable_version_counter", True)
