@@ -28,5 +28,5 @@ func (g *GainEstimate) DescribeMoreMachines() string {
 	if g.WouldMoreMachinesPay() {
 		verdict = "more machines would probably pay"
 	}
-	return fmt.Sprintf("%s: twice as many might reach %.1f", verdict, g.DoubledSpeedUp)
+	return fmt.Sprintf("%s: twice as many might be %.0f%% faster than these", verdict, 100*(g.DoubledSpeedUp/g.SpeedUp-1))
 }

@@ -27,6 +27,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from typing import Any
 
 import torch
 from local_hosts import create_hosts, cut_power, find_processes
@@ -221,7 +222,7 @@ class Trial:
                 assert named in (self.lab / "run.log").read_text(), f"weir has not named {named}"
         return doubts[0] if doubts else "failed"
 
-    def find_defect(self, summary: dict) -> str:
+    def find_defect(self, summary: dict[str, Any]) -> str:
         output = self.result / "output"
         try:
             best, final = torch.load(output / "best.pt"), torch.load(output / "latest.pt")

@@ -186,7 +186,8 @@ func (m metric) describeResult(initialLoss float64, baseline, run Outcome) (resu
 		return fmt.Sprintf("its best %s is %.4g, while the script's own went from %.4g to %.4g", m.name, reached, start, own), false
 	case start != own:
 		share := (start - reached) / (start - own)
-		result = fmt.Sprintf("reached %.0f%% of the script's own %s in %s since %s, from %.4g to %.4g", 100*share, change, m.name, since, start, own)
+		result = fmt.Sprintf("reached %.0f%% of the script's own %s in %s since %s, from %.4g to %.4g; the run's best is %.4g",
+			100*share, change, m.name, since, start, own, reached)
 		return result, share >= minFallShare
 	case reached == own:
 		return fmt.Sprintf("its best %s is the same", m.name), true

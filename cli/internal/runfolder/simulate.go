@@ -139,10 +139,11 @@ func SettleModelBackup(dir string, hasFinished bool, notify func(string)) {
 	}
 }
 
-// ListNewWarnings returns the warnings of a summary that were not shown during the run.
+// ListNewWarnings returns the warnings of a summary that were not shown during the run, and those without which
+// its metrics would mislead.
 func ListNewWarnings(s *record.Summary, shown *finding.Shown) (warnings []string) {
 	for _, f := range s.ListFindings() {
-		if shown.Add(f) {
+		if shown.Add(f) || f.Kind.IsDataDifference() {
 			warnings = append(warnings, display.FormatFinding(f))
 		}
 	}
