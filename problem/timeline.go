@@ -34,6 +34,8 @@ const (
 	ValidationSecondsMetric = "validation_seconds" // spent at the last boundary, if that has not been reported yet
 	ExchangeSecondsMetric   = "exchange_seconds"   // spent on the last round's copies of the model, and on saving its state
 	EndMetric               = "end_position"       // of the round, on the timeline
+	JudgedRateMetric        = "judged_rate"        // that a scheduler has set from a metric, at the last boundary
+	JudgedPositionMetric    = "judged_position"    // of that boundary
 	FirstBatchesMetric      = "first_batches"      // a checksum of the first batches of a process, reported once
 )
 

@@ -39,6 +39,10 @@ func (s scriptTimeline[T]) recordRound(c *ledger.Command, report *problem.Report
 	if other, isFound := r.Journal.Timeline.RecordFirstBatches(c.Client, report.Metrics); isFound {
 		r.Journal.raiseFinding(finding.New(finding.SameBatches, finding.Evidence{"first": other, "second": c.Client}))
 	}
+	if own, other, differ := r.Journal.Timeline.RecordJudgedRate(c.Client, report.Metrics); differ {
+		evidence := finding.Evidence{"first": other.Client, "first_rate": other.Rate, "second": own.Client, "second_rate": own.Rate}
+		r.Journal.raiseFinding(finding.New(finding.RatesDiffer, evidence))
+	}
 }
 
 // planRounds plans the rounds that a decision has assigned, and takes back those of clients that still validate.

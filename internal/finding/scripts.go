@@ -15,8 +15,14 @@ const (
 		"or precedes import weir"
 )
 
-// SameBatches says that two machines of a prepared script train on the same batches.
-const SameBatches Kind = "same_batches"
+// IsDataDifference reports whether findings of this kind put a run's model and all of its metrics in doubt.
+func (k Kind) IsDataDifference() bool { return k == SamplesDiffer || k == MetricsDiffer }
+
+// A prepared script has a habit that only a comparison of its machines shows.
+const (
+	SameBatches Kind = "same_batches"
+	RatesDiffer Kind = "rates_differ"
+)
 
 // scriptRules has the findings about the result of a prepared script.
 var scriptRules = ruleGroup{rule{}, map[Kind]rule{
@@ -33,6 +39,8 @@ var scriptRules = ruleGroup{rule{}, map[Kind]rule{
 	SameBatches: {text: "clients {first} and {second} train on the same batches, so one of them adds nothing: the script draws them from " +
 		"a generator with a fixed seed, or has opened its loader before weir.prepare. Add loader.machine to that seed, or take the " +
 		"batches from loader.steps"},
+	RatesDiffer: {text: "client {first} trains at the rate {first_rate:%.3g}, and client {second} at {second_rate:%.3g}: their scheduler " +
+		"judges a value that is each machine's own, such as the training loss. Give it the validation loss"},
 	MetricsDiffer: {text: "the machines' validation data may differ: for version {version}, {name} is {value:%.4g} for client {client}" +
 		"[ on {hosts}], but {reference_value:%.4g} for client {reference}[ on {reference_host}]. " + dataDifference},
 }}

@@ -39,6 +39,7 @@ type Planner struct {
 	Clients        []Client
 	Boundaries     []Boundary // the newest ones
 	Forecast       Forecast
+	JudgedRate     JudgedRate // the first that was reported for the newest boundary
 }
 
 // Client has the times of one client, in nanoseconds.
@@ -99,6 +100,25 @@ func (p *Planner) RecordFirstBatches(client uint32, metrics problem.Metrics) (ot
 	other = slices.IndexFunc(p.Clients, func(c Client) bool { return c.FirstBatches == checksum })
 	p.Clients[client].FirstBatches = checksum
 	return other, other >= 0
+}
+
+// JudgedRate is the learning rate of a client whose scheduler has judged a metric at a boundary.
+type JudgedRate struct {
+	Client         uint32
+	Position, Rate float64
+}
+
+// rateTolerance allows for a schedule that is a step ahead on one machine. A scheduler that judges a metric cuts the rate by far more.
+const rateTolerance = 0.05
+
+// RecordJudgedRate notes such a rate, if a round reports one. It returns that of another client at the same boundary, if they differ.
+func (p *Planner) RecordJudgedRate(client uint32, metrics problem.Metrics) (own, other JudgedRate, differ bool) {
+	own = JudgedRate{client, readMetric(metrics, problem.JudgedPositionMetric), readMetric(metrics, problem.JudgedRateMetric)}
+	if own.Position > p.JudgedRate.Position {
+		p.JudgedRate = own
+	}
+	other = p.JudgedRate
+	return own, other, own.Rate > 0 && own.Position == other.Position && math.Abs(own.Rate-other.Rate) > rateTolerance*own.Rate
 }
 
 // readMetric returns a program's number within bounds that keep all arithmetic on it finite, or 0.

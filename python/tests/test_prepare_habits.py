@@ -256,3 +256,36 @@ def test_both_interfaces_have_each_guard_of_a_round(tmp_path, interface, guard):
     (tmp_path / "t.yaml").write_text(json.dumps(config))
     ended = run_weir(tmp_path, "up" if guard == "opacus" else "sim", "t.yaml")
     assert words in ended.stderr
+
+
+@full
+def test_a_step_that_the_last_batches_do_not_fill_ends_the_epoch(tmp_path):
+    source = """
+loader, last = weir.prepare(model, optimizer, loader), -1
+for epoch in loader.epochs(4):
+    for batch in loader:
+        number = loader.batch + 60 * epoch
+        optimizer.param_groups[0]["lr"] = 0.05 / (1 + number)
+        if number - last >= 1 + number // 20:
+            train(batch)
+            last = number
+"""
+    ended, kinds = simulate(tmp_path, source)
+    assert kinds == ["accumulation_by_distance"], ended.stderr
+
+
+@full
+@pytest.mark.parametrize(
+    "value, kinds", [("1.0", []), ("-epoch * loader.machine", ["rates_differ"])]
+)
+def test_a_scheduler_that_judges_a_machines_own_value_is_named(tmp_path, value, kinds):
+    source = f"""
+scheduler = torch.optim.lr_scheduler.ReduceLROnPlateau(optimizer, patience=0)
+loader = weir.prepare(model, optimizer, loader, scheduler)
+for epoch in loader.epochs(4):
+    for batch in loader:
+        train(batch)
+    scheduler.step({value})
+"""
+    ended, found = simulate(tmp_path, source)
+    assert found == kinds and ended.returncode == 0, ended.stderr

@@ -128,14 +128,19 @@ class EpochLoop:
 
     def _end_iteration(self, size: int) -> None:
         timeline, cursor = self._timeline, self._placement.cursor
-        self._open_step = None
+        assert self._open_step is not None
+        steps_before, self._open_step = self._open_step[0], None
         self._loop.own_model.end_step()
+        if not timeline.steps.is_dry and timeline.steps.count == steps_before:
+            self._loop.schedulers.end_rest(0)
+            self._placement.record_unfinished_step(size)
+            return
         timeline.end_iteration(is_irregular=not cursor.can_skip or size != cursor.size)
         if not timeline.steps.is_dry:
             self._placement.record_step(size)
 
     def _yield_batches(self, first: int) -> Generator[Any, None, int]:
-        """Yields batches until the optimiser has stepped, and returns their number."""
+        """Yields batches until a step, or until the end of the epoch, and returns their number."""
         steps, length = self._timeline.steps, len(self._loop.loader)
         before, size = steps.count, 0
         while steps.count == before:
@@ -144,6 +149,8 @@ class EpochLoop:
                     "weir.prepare: the optimiser has taken no step in a whole epoch: pass the "
                     "optimiser that the loop steps"
                 )
+            if size and first + size >= length and self._loop.is_batch_told:
+                break  # a script that goes by these numbers would wait for a larger one
             number = min(first + size, length - 1)
             # After dry iterations, the script's own count may reach the length before the end.
             is_early = self._taken + 1 == length and (steps.is_dry or number + 1 < length)

@@ -168,6 +168,14 @@ class EpochPlacement(Placement):
             self._planned = deque()
             self._plan_steps(is_due=is_expected)
 
+    def record_unfinished_step(self, size: int) -> None:
+        """Notes that the epoch's batches have run out within a step, which ends the round."""
+        self.cursor.batch, self.last_size, self.is_round_complete = (
+            self._count_batches(),
+            size,
+            True,
+        )
+
     def end_step(self) -> bool:
         """Returns whether the round is complete."""
         return self.is_round_complete
@@ -291,6 +299,6 @@ class EpochPlacement(Placement):
             warn(
                 "steps_misnumbered",
                 f"loader.epochs: with every, loader.step counts {numbered} steps in an epoch, but "
-                f"the script takes {taken}. Keep the accumulation constant, and step on an epoch's "
-                "last batch too, where loader.batch + 1 == len(loader)",
+                f"the script takes {taken}. Step after every N batches, where "
+                "(loader.batch + 1) % N == 0, and where loader.batch + 1 == len(loader)",
             )

@@ -47,7 +47,7 @@ class Loop:
         """False in a run of release 0.8.0."""
         self.step = self.batch = 0
         """The numbers that the present batch has in the script alone."""
-        self._is_batch_told = False
+        self.is_batch_told = False
         self.taken_batches: int | None = None
         """Those of the epoch that has just ended."""
         self._model = model = _join_models(model)
@@ -94,13 +94,13 @@ class Loop:
         self.schedulers.own_rates.is_told = True
         if name == "step":
             return self.step
-        self._is_batch_told = True
+        self.is_batch_told = True
         return self.batch
 
     @property
     def needs_whole_length(self) -> bool:
         """Whether the script may compute its rate from `len(loader)` within an epoch."""
-        return self._is_batch_told or self.schedulers.own_rates.is_in_use
+        return self.is_batch_told or self.schedulers.own_rates.is_in_use
 
     def count_batches(self, form: str) -> int:
         """Returns the length of the loader, which a form of the loop needs."""
@@ -112,7 +112,7 @@ class Loop:
 
     @contextlib.contextmanager
     def run_dry_iteration(self, *, is_validation: bool) -> Iterator[None]:
-        """Encloses an iteration that changes neither the model nor the position in the data."""
+        """Encloses an iteration that leaves the model as it is."""
         steps, schedulers = self.timeline.steps, self.schedulers
         data = self.batches.state_dict()
         self._buffers = [(buffer, buffer.clone()) for buffer in self._model.buffers()]
@@ -129,7 +129,9 @@ class Loop:
             self._buffers = []
         for average in self.averages:
             average.ignore_updates()
-        if self.batches.position != data["position"] or self.batches.epoch != data["epoch"]:
+        # Several machines skip batches anyway, and going back would start the loader again.
+        has_read = (self.batches.epoch, self.batches.position) != (data["epoch"], data["position"])
+        if has_read and self.site.welcome["clients"] == 1:
             self.batches.load_state_dict(data)
 
     def restore_buffers(self) -> None:

@@ -179,6 +179,13 @@ class TimelineSchedulers:
         for scheduler in filter(_needs_metric, self.all):
             _warn_of_lag(type(scheduler).__name__)
 
+    def read_judged_rate(self) -> float | None:
+        """Returns the rate if a scheduler sets it from a metric, which all sites must agree on."""
+        judges = list(filter(_needs_metric, self.all))
+        if not judges or self._has_missed or self.own_rates.is_in_use:
+            return None
+        return float(judges[0].optimizer.param_groups[0]["lr"])
+
     def check_between_epochs(self) -> None:
         """Names a rate that the script sets itself, if this site has not seen all of its epochs."""
         if self._has_missed and self.own_rates.have_changed():

@@ -92,6 +92,7 @@ class Timeline:
         self._unvalidated = 0  # the end of the last round, in the kept state
         self._data_before_dry_step: dict[str, Any] | None = None
         self._validated_weights: torch.Tensor | None = None
+        self._judged_rate: dict[str, float] = {}  # until the next update reports it
         self._has_had_stretch = self._has_lost_variables = False
 
     def start(
@@ -423,6 +424,7 @@ class Timeline:
         }
         if isinstance(batches, SiteBatches) and (checksum := batches.first_batches.take_checksum()):
             metrics["first_batches"] = checksum
+        metrics, self._judged_rate = metrics | self._judged_rate, {}
         report = Report(*self.losses.summarize(), round.count_steps(placement.unit))
         self._unvalidated = round.request.end
         self._requests.send_update(round.request, report._replace(metrics=metrics))
@@ -452,6 +454,8 @@ class Timeline:
         self._phase, self._schedulers.is_validating = _Phase.BETWEEN_STRETCHES, False
         self._target = 0
         self._validations.end(self.position)
+        if (rate := self._schedulers.read_judged_rate()) and not self._validations.has_missed:
+            self._judged_rate = {"judged_rate": rate, "judged_position": self.position}
         self._site.turn.release()
         if not is_last and self.position < self.boundaries.steps:
             self._requests.save_validation()  # an ending is not saved: a new process repeats it
