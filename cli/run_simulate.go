@@ -149,7 +149,7 @@ func (r simulatedRun) measureStep(ctx context.Context) (step, exchange time.Dura
 	}
 	fastest, isKnown := alone.FindFastest(loaded)
 	if !isKnown {
-		return 0, 0, nil, errors.New("the script has taken no step")
+		return 0, 0, nil, errors.New(cmp.Or(loaded.Summary.Error, "the script has taken no step"))
 	}
 	return max(time.Microsecond, time.Duration(fastest.StepSeconds*float64(time.Second))), alone.FindExchange(loaded), model, nil
 }

@@ -140,11 +140,16 @@ import os, lightning, torch, weir.lightning
 class Net(lightning.LightningModule):
     def __init__(self):
         super().__init__(); self.line = torch.nn.Linear(4, 1)
-    def training_step(self, x): return self.line(x).square().mean()
+    def training_step(self, x):
+        self.log("step_seen", float(self.global_step))
+        if self.global_step == 30 and not os.path.exists("killed"):
+            self.logger.save(); open("killed", "w").close(); os._exit(9)
+        return self.line(x).square().mean()
     def test_step(self, x): pass
     def configure_optimizers(self): return torch.optim.SGD(self.parameters(), 0.1)
+options = {"logger": lightning.pytorch.loggers.CSVLogger("."), "log_every_n_steps": 1}
 data = torch.utils.data.DataLoader(torch.randn(40, 4), 2, shuffle=True)
-trainer = weir.lightning.prepare(lightning.Trainer(max_epochs=2))
+trainer = weir.lightning.prepare(lightning.Trainer(max_epochs=2, **options))
 trainer.fit(Net(), data)
 path = trainer.checkpoint_callback.best_model_path
 trainer.test(dataloaders=data, ckpt_path="best")
@@ -159,3 +164,5 @@ def test_a_checkpoint_of_lightning_names_the_scripts_own_paths(tmp_path: Path) -
     (tmp_path / "t.py").write_text(LIGHTNING)
     ended = run_weir(tmp_path, "run", "--simulate=1", "--", sys.executable, "t.py")
     assert ended.returncode == 0, ended.stderr
+    tables = [p.read_text() for p in tmp_path.glob("lightning_logs/version_0/metrics*.csv")]
+    assert all(f",{step}.0\n" in "".join(tables) for step in range(40))  # also before the crash

@@ -16,6 +16,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from weir._prepared.site import Site
+from weir._protocol import semantics
 from weir._protocol.notices import warn
 
 _SAVER_PATHS = ("dirpath", "best_model_path", "kth_best_model_path", "last_model_path")
@@ -173,6 +174,8 @@ class LightningOutput:
                 is_default = os.fspath(logger.save_dir) == os.fspath(old_root)
                 name = "" if is_default else os.path.basename(os.path.abspath(logger.save_dir))
                 logger._root_dir = logger._save_dir = os.path.join(folder, name)
+                if site.rules in semantics.COUNTED_SCRIPTS:
+                    _continue_log(logger)
 
     def publish(self) -> list[MovedFolder]:
         """Copies the files so far, and returns the folders that have got them."""
@@ -204,6 +207,15 @@ class LightningOutput:
     def _move(self, saver: Any, own: str, moved: str) -> MovedFolder:
         counts_versions = getattr(saver, "_enable_version_counter", True)
         return MovedFolder(self._site, own, moved, keeps_old_files=counts_versions)
+
+
+def _continue_log(logger: Any) -> None:
+    """Keeps a restarted script in its first version's folder, the only one that is published."""
+    logger._version = 0 if logger._version is None else logger._version
+    # CSVLogger would delete the rows of the earlier process.
+    if (table := Path(logger.log_dir, "metrics.csv")).exists():
+        names = (table.with_name(f"metrics.part{n}.csv") for n in itertools.count(1))
+        table.rename(next(name for name in names if not name.exists()))
 
 
 def _translate_saver(saver: Any, folder: MovedFolder) -> None:
