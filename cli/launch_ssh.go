@@ -30,6 +30,8 @@ type launchSSHCmd struct {
 	Port     int      `placeholder:"N" help:"The first of four ports in a row for each node (default: 7001, 4222, 6222 and 8080)."`
 	Data     string   `placeholder:"DIR" help:"Folder of the data sets on the machines, absolute or in the home folder."`
 	shellFlags
+
+	isFromRun bool
 }
 
 func (launchSSHCmd) Help() string {
@@ -139,7 +141,7 @@ func (c *launchSSHCmd) writeLaunch(term console.Terminal, machines []launch.Mach
 	if err := ssh.CheckDistinctNodes(machines, c.Nodes); err != nil {
 		return err
 	}
-	s := launch.Spec{Kind: launch.SSHRun, Nodes: c.Nodes, Data: c.Data, Machines: machines, FirstPort: c.Port}
+	s := launch.Spec{Kind: launch.SSHRun, Nodes: c.Nodes, Data: c.Data, Machines: machines, FirstPort: c.Port, IsFromRun: c.isFromRun}
 	if s.Environment, err = c.newEnvironment(); err != nil {
 		return err
 	}

@@ -38,7 +38,15 @@ type launchStepCmd struct {
 	Written     stepWrittenCmd     `cmd:""`
 	Link        stepLinkCmd        `cmd:""`
 	Parameters  stepParametersCmd  `cmd:""`
+	Package     stepPackageCmd     `cmd:""`
 }
+
+type stepPackageCmd struct {
+	Dir string `arg:""`
+}
+
+// Run unpacks weir's Python package.
+func (c *stepPackageCmd) Run() error { return launch.UnpackPackage(c.Dir) }
 
 type stepInstallCmd struct {
 	Dir string `arg:""`

@@ -37,7 +37,7 @@ func (runCmd) Help() string {
 
 A transformers.Trainer needs weir.hf.prepare(trainer), and a Lightning trainer weir.lightning.prepare(trainer).
 
-The machines get a copy of the current folder. Each must accept ssh without a password, and have weir, your libraries and all
+The machines get a copy of the current folder. Each must accept ssh without a password, and have your libraries and all
 of the data. The command makes a launch, starts it, and waits for it, so the commands of weir launch pause it or add a machine.
 
 Examples:

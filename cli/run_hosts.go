@@ -103,6 +103,7 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 	}
 	ssh := &launchSSHCmd{
 		Machines: r.Hosts, Hostfile: r.Hostfile, Set: r.Set, Name: name, GPUs: r.GPUs, Port: r.Port, shellFlags: r.shellFlags,
+		isFromRun: true,
 	}
 	machines, err := ssh.resolveMachines(ctx, r.term)
 	if err != nil {

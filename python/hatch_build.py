@@ -31,12 +31,17 @@ class ProgramHook(BuildHookInterface[Any]):
         root = Path(self.root).resolve()
         in_sdist = (root / GO_FOLDER / "go.mod").is_file()
         repository = root / GO_FOLDER if in_sdist else root.parent
+        self._own = tempfile.TemporaryDirectory()  # goes with this process
         if self.target_name == "sdist":
             for file in _list_sources(repository):
                 name = file.relative_to(repository).as_posix()
+                # The program embeds this package, and hatch adds each path only once.
+                if file.is_relative_to(root):
+                    copy = Path(self._own.name, name)
+                    copy.parent.mkdir(parents=True, exist_ok=True)
+                    file = shutil.copy(file, copy)
                 build_data["force_include"][str(file)] = f"{GO_FOLDER}/{name}"
             return
-        self._own = tempfile.TemporaryDirectory()  # goes with this process
         if "WEIR_BUILT" in os.environ:
             built, tag = Path(os.environ["WEIR_BUILT"]), os.environ["WEIR_TAG"]
         else:

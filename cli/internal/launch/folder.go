@@ -73,6 +73,8 @@ type Spec struct {
 	HasOwnData bool      `json:",omitzero"`  // the clients cannot change their machines
 	// MaxClients is positive if each slot of a machine is a client of a prepared script. It is then clients.maximum.
 	MaxClients int `json:",omitzero"`
+	// IsFromRun marks a launch of weir run, from release 0.9.0 on. Its machines get weir's Python package.
+	IsFromRun bool `json:",omitzero"`
 }
 
 // HasClientPerSlot reports whether clients come and go with their machines.

@@ -86,7 +86,7 @@ func (s *backend) newHosts(l layout) *Hosts {
 		Processes:   slices.DeleteFunc(l.listHostProcesses(), isRemoved),
 		Dir:         remoteParent + "/" + l.Name + "-" + l.ID,
 		ClusterFile: l.JoinPath(launch.ClusterFile), Keys: l.JoinPath(launch.KeysFolder),
-		runDir: launch.StateFolder,
+		runDir: launch.StateFolder, hasPackage: l.IsFromRun,
 		settings: hostSettings{
 			Config: launch.ProjectFolder + "/" + record.ConfigFile, Trainer: l.Trainer, Source: l.Source, IsPrivate: l.IsPrivate,
 			DrainSeconds: l.DrainSeconds, Environment: l.Environment,
@@ -124,10 +124,18 @@ func (s *backend) installProject(ctx context.Context, machine string) error {
 		h.inDir("./weir launch step install "+launch.ProjectFolder))
 }
 
-// installWeir gives a machine's folder this build of weir. If the machine has that build, as from the same wheel, it uses
-// its own, and so may have another system than this one.
+// installWeir gives a machine's folder this build of weir, and for weir run the Python package that it contains.
 func (s *backend) installWeir(ctx context.Context, machine string) error {
 	h := s.newHosts(s.layout)
+	if err := h.installBinary(ctx, machine); err != nil || !h.hasPackage {
+		return err
+	}
+	return h.runRemotely(ctx, machine, nil, nil, h.inDir("./weir launch step package "+launch.PackageFolder))
+}
+
+// installBinary sends this program. If the machine has that build, as from the same wheel, it uses its own, and so may
+// have another system than this one.
+func (h *Hosts) installBinary(ctx context.Context, machine string) error {
 	var out strings.Builder
 	// Before the first project, only MeasureLinks can have put weir there.
 	err := h.runAfterSetup(ctx, machine, &out, "umask 077; mkdir -p "+h.Dir+"; "+h.inDir(fmt.Sprintf(

@@ -72,6 +72,8 @@ type Hosts struct {
 
 	runDir   string // the run's folder in Dir; needs no quotes
 	settings hostSettings
+	// hasPackage says that Dir has weir's Python package.
+	hasPackage bool
 }
 
 // input is what a remote command reads.
@@ -170,6 +172,10 @@ func (h *Hosts) runAfterSetup(ctx context.Context, machine string, out io.Writer
 	secrets, err := h.settings.FormatSecrets()
 	if err != nil {
 		return err
+	}
+	if h.hasPackage { // it precedes an installed weir, which may be of another release, and follows what the user has set
+		command = fmt.Sprintf(`export PYTHONPATH="${PYTHONPATH:+$PYTHONPATH:}$PWD/%s/%s" WEIR_BINARY="${WEIR_BINARY:-$PWD/%[1]s/%[3]s}"; %s`,
+			h.Dir, launch.PackageFolder, launch.BinaryFile, command)
 	}
 	switch setup, marked := secrets+h.settings.FormatSetup(), newMarkedOutput(out); {
 	case setup == "":
