@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"weir/cli/console"
@@ -39,6 +40,27 @@ type launchStepCmd struct {
 	Link        stepLinkCmd        `cmd:""`
 	Parameters  stepParametersCmd  `cmd:""`
 	Package     stepPackageCmd     `cmd:""`
+	Listen      stepListenCmd      `cmd:""`
+	Connect     stepConnectCmd     `cmd:""`
+}
+
+type stepListenCmd struct {
+	Addresses []string `arg:""`
+}
+
+// Run holds the ports of a node until stdin ends.
+func (c *stepListenCmd) Run(ctx context.Context, term console.Terminal) error {
+	return launch.HoldPorts(ctx, os.Stdin, term.Out, c.Addresses)
+}
+
+type stepConnectCmd struct {
+	Addresses []string `arg:""`
+}
+
+// Run prints for each address whether this machine can connect to it.
+func (c *stepConnectCmd) Run(ctx context.Context, term console.Terminal) error {
+	_, err := fmt.Fprintln(term.Out, strings.Join(launch.TryPorts(ctx, c.Addresses), "\n"))
+	return err
 }
 
 type stepPackageCmd struct {

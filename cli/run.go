@@ -25,7 +25,7 @@ type runCmd struct {
 	Out       string    `placeholder:"DIR" help:"Folder for the results (default: runs/SCRIPT-N, with the next free N)."`
 	Set       []string  `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key, such as problem.step_factor=1.4. May be repeated."`
 	GPUs      int       `name:"gpus" placeholder:"N" help:"GPUs that a machine's slots share (default: one for each slot)."`
-	Port      int       `placeholder:"N" help:"The first of four ports in a row for each node (default: 7001, 4222, 6222 and 8080)."`
+	Port      int       `placeholder:"N" help:"The first of four ports in a row for each node (default: 7001, 4222, 6222 and 8080, or free ones from 24000 on)."`
 	shellFlags
 }
 

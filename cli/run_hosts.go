@@ -111,21 +111,42 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 	}
 	count := launch.CountSlots(machines)
 	sections := runSections{count: count, clients: map[string]any{"maximum": count + maxAddedMachines, "concurrency": 0}}
-	write := func(notes io.Writer) (err error) {
+	var notes bytes.Buffer                              // they describe the config, which the measurement may change
+	defer func() { _, _ = notes.WriteTo(r.term.Err) }() // as all that goes to the terminal
+	write := func() (err error) {
+		notes.Reset()
 		if ssh.Config, err = r.writeConfig(r.scratch, sections); err != nil {
 			return err
 		}
-		return ssh.writeLaunch(console.Terminal{Out: io.Discard, Err: notes}, machines)
+		return ssh.writeLaunch(console.Terminal{Out: io.Discard, Err: &notes}, machines)
 	}
 	dir, out = filepath.Join(launch.DefaultParent, name), cmp.Or(r.Out, filepath.Join(runfolder.DefaultParent, name))
-	var notes bytes.Buffer // they describe the config, which the measurement may change
-	if err = write(&notes); err == nil && count > 1 && !r.setsCompression() {
+	if err := write(); err != nil {
+		return "", "", err
+	}
+	if ssh.Port, err = r.checkMachines(ctx, dir); err == nil && ssh.Port != r.Port {
+		err = write()
+	}
+	if err == nil && count > 1 && !r.setsCompression() {
 		if sections.isCompressed = r.chooseCompression(ctx, dir); sections.isCompressed {
-			return dir, out, write(r.term.Err)
+			err = write()
 		}
 	}
-	_, _ = notes.WriteTo(r.term.Err) // as all that goes to the terminal
-	return dir, out, err
+	if err != nil {
+		return "", "", errors.Join(err, r.removeUnstartedLaunch(ctx, dir))
+	}
+	return dir, out, nil
+}
+
+// checkMachines finds the mistakes that need no script, and returns the first port of the nodes.
+func (r hostedRun) checkMachines(ctx context.Context, dir string) (firstPort int, err error) {
+	err = launchArg{dir}.withScriptBackend(r.term, func(_ *launch.Launch, b launch.ScriptBackend) (err error) {
+		if err = b.PrepareMachines(ctx); err == nil {
+			firstPort, err = b.CheckPorts(ctx)
+		}
+		return err
+	})
+	return firstPort, err
 }
 
 // chooseCompression measures the links, and on slow ones the model too. After an error the start fails, and says why.

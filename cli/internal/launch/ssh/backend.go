@@ -137,7 +137,7 @@ func (s *backend) installWeir(ctx context.Context, machine string) error {
 // have another system than this one.
 func (h *Hosts) installBinary(ctx context.Context, machine string) error {
 	var out strings.Builder
-	// Before the first project, only MeasureLinks can have put weir there.
+	// Before the first project, only PrepareMachines can have put weir there.
 	err := h.runAfterSetup(ctx, machine, &out, "umask 077; mkdir -p "+h.Dir+"; "+h.inDir(fmt.Sprintf(
 		`if [ ! -e %[2]s ] && [ "$(./weir launch step build 2>/dev/null)" = %[1]s ]; then echo has-weir; `+
 			`elif w=$(command -v weir) && [ "$("$w" launch step build)" = %[1]s ]; then `+

@@ -18,7 +18,27 @@ import (
 
 // The methods of this file measure the machines of a launch that has not been started, so that weir run can complete its config.
 
-// MeasureLinks implements launch.ScriptBackend. It leaves weir on the machines, for the start.
+// PrepareMachines implements launch.ScriptBackend.
+func (s *backend) PrepareMachines(ctx context.Context) error {
+	h := s.newHosts(s.layout)
+	if _, err := s.FormatSecrets(); err != nil {
+		return err
+	}
+	if err := s.warnOfOtherRuns(ctx); err != nil {
+		return err
+	}
+	if err := h.checkEnvironment(ctx, h.Processes); err != nil {
+		return err
+	}
+	for _, own := range groupByMachine(h.Processes) {
+		if err := s.installWeir(ctx, own[0].Machine); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// MeasureLinks implements launch.ScriptBackend.
 func (s *backend) MeasureLinks(ctx context.Context) (slowest float64, err error) {
 	cluster, err := config.LoadCluster(s.JoinPath(launch.ClusterFile))
 	if err != nil {
@@ -28,14 +48,6 @@ func (s *backend) MeasureLinks(ctx context.Context) (slowest float64, err error)
 	machines, port := groupByMachine(h.Processes), strconv.Itoa(node.NATS)
 	if len(machines) < 2 || config.IsLoopback(node.Host) {
 		return 0, nil
-	}
-	if err := h.checkEnvironment(ctx, h.Processes); err != nil {
-		return 0, err
-	}
-	for _, own := range machines {
-		if err := s.installWeir(ctx, own[0].Machine); err != nil {
-			return 0, err
-		}
 	}
 	const step = "./weir launch step link "
 	var mu sync.Mutex
