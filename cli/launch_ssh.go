@@ -31,7 +31,9 @@ type launchSSHCmd struct {
 	Data     string   `placeholder:"DIR" help:"Folder of the data sets on the machines, absolute or in the home folder."`
 	shellFlags
 
+	// Only weir run sets these.
 	isFromRun bool
+	copies    []string
 }
 
 func (launchSSHCmd) Help() string {
@@ -141,7 +143,8 @@ func (c *launchSSHCmd) writeLaunch(term console.Terminal, machines []launch.Mach
 	if err := ssh.CheckDistinctNodes(machines, c.Nodes); err != nil {
 		return err
 	}
-	s := launch.Spec{Kind: launch.SSHRun, Nodes: c.Nodes, Data: c.Data, Machines: machines, FirstPort: c.Port, IsFromRun: c.isFromRun}
+	s := launch.Spec{Kind: launch.SSHRun, Nodes: c.Nodes, Data: c.Data, Machines: machines, FirstPort: c.Port}
+	s.IsFromRun, s.Copies = c.isFromRun, c.copies
 	if s.Environment, err = c.newEnvironment(); err != nil {
 		return err
 	}

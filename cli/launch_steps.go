@@ -42,6 +42,28 @@ type launchStepCmd struct {
 	Package     stepPackageCmd     `cmd:""`
 	Listen      stepListenCmd      `cmd:""`
 	Connect     stepConnectCmd     `cmd:""`
+	Copies      stepCopiesCmd      `cmd:""`
+}
+
+type stepCopiesCmd struct {
+	Verb    string           `arg:"" enum:"missing,receive,link"`
+	Store   launch.CopyStore `arg:""`
+	Project string           `arg:""`
+}
+
+// Run does one step for the files of --copy that stdin lists.
+func (c *stepCopiesCmd) Run(term console.Terminal) error {
+	files, contents, err := launch.ReadCopyList(os.Stdin)
+	switch {
+	case err != nil:
+	case c.Verb == "missing":
+		_, err = fmt.Fprint(term.Out, c.Store.MarkMissing(files, c.Project))
+	case c.Verb == "receive":
+		err = c.Store.Receive(files, contents)
+	default:
+		err = c.Store.LinkInto(files, c.Project)
+	}
+	return err
 }
 
 type stepListenCmd struct {

@@ -60,6 +60,9 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 		if err != nil {
 			return err
 		}
+		if err := l.RecordCopies(ctx, term.Err); err != nil {
+			return err
+		}
 		if err := b.Update(ctx, project); err != nil {
 			return err
 		}

@@ -24,6 +24,7 @@ type runCmd struct {
 	Compare   bool      `help:"Also run the script alone on the fastest machine, and compare times and metrics."`
 	Out       string    `placeholder:"DIR" help:"Folder for the results (default: runs/SCRIPT-N, with the next free N)."`
 	Set       []string  `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key, such as problem.step_factor=1.4. May be repeated."`
+	Copy      []string  `sep:"none" placeholder:"PATH" help:"Also send this file or folder, such as data or .env, whatever its size and although git ignores it. The machines keep it for the next run. May be repeated."`
 	GPUs      int       `name:"gpus" placeholder:"N" help:"GPUs that a machine's slots share (default: one for each slot)."`
 	Port      int       `placeholder:"N" help:"The first of four ports in a row for each node (default: 7001, 4222, 6222 and 8080, or free ones from 24000 on)."`
 	shellFlags
@@ -37,8 +38,9 @@ func (runCmd) Help() string {
 
 A transformers.Trainer needs weir.hf.prepare(trainer), and a Lightning trainer weir.lightning.prepare(trainer).
 
-The machines get a copy of the current folder. Each must accept ssh without a password, and have your libraries and all
-of the data. The command makes a launch, starts it, and waits for it, so the commands of weir launch pause it or add a machine.
+The machines get weir, and a copy of the current folder. Each must accept ssh without a password, and have your libraries. Each
+needs all of the data, which --copy sends. The command makes a launch, starts it, and waits for it, so the commands of
+weir launch pause it or add a machine.
 
 Examples:
 
@@ -51,7 +53,7 @@ func (c *runCmd) Run(ctx context.Context, term console.Terminal) error {
 	if len(c.Command) > 0 && c.Command[0] == "--" {
 		c.Command = c.Command[1:]
 	}
-	isSimulated, hasMachineFlags := len(c.Simulate) > 0, len(c.Setup)+len(c.Env)+len(c.Secret) > 0 || c.GPUs != 0 || c.Port != 0
+	isSimulated, hasMachineFlags := len(c.Simulate) > 0, len(c.Setup)+len(c.Env)+len(c.Secret)+len(c.Copy) > 0 || c.GPUs != 0 || c.Port != 0
 	switch {
 	case len(c.Command) == 0:
 		return console.Usagef("which script? Try: weir run --simulate 1,1 -- python train.py")
@@ -62,7 +64,7 @@ func (c *runCmd) Run(ctx context.Context, term console.Terminal) error {
 	case !isSimulated && c.Bandwidth != "":
 		return console.Usagef("--bandwidth is for --simulate: real links are measured")
 	case isSimulated && hasMachineFlags:
-		return console.Usagef("--setup, --env, --secret, --gpus and --port are for real machines: a simulation uses this shell")
+		return console.Usagef("--copy, --setup, --env, --secret, --gpus and --port are for real machines: a simulation uses this shell")
 	}
 	if entries, _ := os.ReadDir(c.Out); len(entries) > 0 { // a missing folder has none
 		return console.Usagef("--out %s: is not empty: choose another", c.Out)

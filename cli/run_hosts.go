@@ -105,6 +105,9 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 		Machines: r.Hosts, Hostfile: r.Hostfile, Set: r.Set, Name: name, GPUs: r.GPUs, Port: r.Port, shellFlags: r.shellFlags,
 		isFromRun: true,
 	}
+	if ssh.copies, err = launch.ResolveCopies(r.Copy); err != nil {
+		return "", "", err
+	}
 	machines, err := ssh.resolveMachines(ctx, r.term)
 	if err != nil {
 		return "", "", err
@@ -124,7 +127,10 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 	if err := write(); err != nil {
 		return "", "", err
 	}
-	if ssh.Port, err = r.checkMachines(ctx, dir); err == nil && ssh.Port != r.Port {
+	if advice := r.adviseOnTokens(); advice != "" {
+		fmt.Fprintln(r.term.Err, "weir: "+advice)
+	}
+	if ssh.Port, err = r.prepareLaunch(ctx, dir); err == nil && ssh.Port != r.Port {
 		err = write()
 	}
 	if err == nil && count > 1 && !r.setsCompression() {
@@ -138,13 +144,16 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 	return dir, out, nil
 }
 
-// checkMachines finds the mistakes that need no script, and returns the first port of the nodes.
-func (r hostedRun) checkMachines(ctx context.Context, dir string) (firstPort int, err error) {
-	err = launchArg{dir}.withScriptBackend(r.term, func(_ *launch.Launch, b launch.ScriptBackend) (err error) {
-		if err = b.PrepareMachines(ctx); err == nil {
-			firstPort, err = b.CheckPorts(ctx)
+// prepareLaunch finds the mistakes that need no script, the quickest first. It returns the first port of the nodes.
+func (r hostedRun) prepareLaunch(ctx context.Context, dir string) (firstPort int, err error) {
+	err = launchArg{dir}.withScriptBackend(r.term, func(l *launch.Launch, b launch.ScriptBackend) (err error) {
+		if err = b.PrepareMachines(ctx); err != nil {
+			return err
 		}
-		return err
+		if firstPort, err = b.CheckPorts(ctx); err != nil {
+			return err
+		}
+		return l.RecordCopies(ctx, r.term.Err)
 	})
 	return firstPort, err
 }

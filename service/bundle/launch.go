@@ -26,6 +26,8 @@ type Selection struct {
 	MayLackNamedFiles bool
 	// MaxBytes is the size up to which submodules and linked code are added. 0 is a bundle's limit.
 	MaxBytes int64
+	// SentApart names the files and folders that reach the processes in another way, relative to the program's folder.
+	SentApart []string
 }
 
 // PackForLaunch is Pack with the files of submodules and of links to Python code, and with empty folders.
@@ -35,6 +37,7 @@ func PackForLaunch(file string, cfg config.Config, s Selection) (Bundle, error) 
 	if err != nil {
 		return b, err
 	}
+	b.dropSentApart(s.SentApart)
 	b.dropExcluded(s.IsExcluded)
 	isModel := func(f File) bool { return f.sourcePath == s.Model && !f.Link }
 	if slices.ContainsFunc(b.Files, isModel) && totalSize(b.Files) <= maxContentBytes { // it travels as any other file
@@ -45,6 +48,7 @@ func PackForLaunch(file string, cfg config.Config, s Selection) (Bundle, error) 
 	if err := cmp.Or(checkSizeLimits(root, b.Files), b.copyLinkedCode(root, s)); err != nil {
 		return b, err
 	}
+	b.dropSentApart(s.SentApart)
 	b.dropExcluded(s.IsExcluded)
 	if s.IsShared {
 		for i := range b.Files {
@@ -64,6 +68,16 @@ func PackForLaunch(file string, cfg config.Config, s Selection) (Bundle, error) 
 		b.Files = append(b.Files, File{Name: path.Join("..", StartModelFile), Size: info.Size(), sourcePath: s.Model})
 	}
 	return b, nil
+}
+
+// dropSentApart removes the named files and folders. The config may name them, and the folders that contain them.
+func (b *Bundle) dropSentApart(names []string) {
+	for _, name := range names {
+		b.Files = slices.DeleteFunc(b.Files, func(f File) bool { return isWithin(f.Name, name) })
+		b.referencedFiles = slices.DeleteFunc(b.referencedFiles, func(r referencedFile) bool {
+			return isWithin(r.name, name) || isWithin(name, r.name) || r.name+".gz" == name
+		})
+	}
 }
 
 // dropExcluded removes the files for which isExcluded is true, unless the config names them.

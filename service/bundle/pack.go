@@ -147,6 +147,9 @@ func selectFiles(root string, wanted []string) ([]File, error) {
 	return slices.SortedFunc(maps.Values(chosen), func(a, b File) int { return strings.Compare(a.Name, b.Name) }), nil
 }
 
+// ErrTooLarge ends the error of files that exceed a bundle's limits.
+var ErrTooLarge = errors.New("List files in .gitignore to exclude them")
+
 // checkSizeLimits returns an error, naming the largest files, if the files exceed a bundle's
 // limits.
 func checkSizeLimits(root string, files []File) error {
@@ -158,9 +161,8 @@ func checkSizeLimits(root string, files []File) error {
 	for _, f := range slices.SortedFunc(slices.Values(files), func(a, b File) int { return cmp.Compare(b.Size, a.Size) }) {
 		names = append(names, fmt.Sprintf("%s (%s)", f.Name, words.Bytes(uint64(f.Size))))
 	}
-	return fmt.Errorf("%s has %d files with %s, but a run may include at most %d files with %s. The largest are %s. "+
-		"List files in .gitignore to exclude them",
-		root, len(files), words.Bytes(uint64(sum)), maxFiles, words.Bytes(maxContentBytes), words.ShortList(names))
+	return fmt.Errorf("%s has %d files with %s, but a run may include at most %d files with %s. The largest are %s. %w",
+		root, len(files), words.Bytes(uint64(sum)), maxFiles, words.Bytes(maxContentBytes), words.ShortList(names), ErrTooLarge)
 }
 
 func totalSize(files []File) (sum int64) {
@@ -215,6 +217,14 @@ func rewritePaths(cfg *config.Config, rewrite func(key, path string) string) {
 	})
 }
 
+// UnsentFileError says that a key of the config names a file that does not travel.
+type UnsentFileError struct{ Key, Name string }
+
+func (e *UnsentFileError) Error() string {
+	return fmt.Sprintf("%s: %s is not sent to the sites, because it is a link, in runs/, or ignored by git; "+
+		"copy it next to the config, or give its absolute path at the sites", e.Key, e.Name)
+}
+
 // PrepareForSites prepares the bundle for other machines. It drops symbolic links, and the config's own
 // file, since every edit of it would require a new review. Files such as .env hold secrets, and are
 // included only if the config names them. It returns an error if the config needs a dropped file.
@@ -225,8 +235,7 @@ func (b *Bundle) PrepareForSites(config string) (err error) {
 			return n.name == f.Name || n.name+".gz" == f.Name || strings.HasPrefix(n.name, f.Name+"/")
 		})
 		if f.Link && i >= 0 && err == nil {
-			err = fmt.Errorf("%s: %s is not sent to the sites, because it is a link, in runs/, or ignored by git; "+
-				"copy it next to the config, or give its absolute path at the sites", b.referencedFiles[i].key, b.referencedFiles[i].name)
+			err = &UnsentFileError{Key: b.referencedFiles[i].key, Name: b.referencedFiles[i].name}
 		}
 		leftOut := f.Link || i < 0 && isEnvFile(f.Name)
 		if leftOut {

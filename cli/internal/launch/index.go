@@ -25,6 +25,7 @@ type projectIndex map[string]indexEntry
 type indexEntry struct {
 	Digest string // of the content that was sent
 	Stamp  string // changes when a trainer writes the file
+	IsCopy bool   `json:",omitzero"` // the file is of --copy, and so in no archive
 }
 
 func stampFile(info fs.FileInfo) string { return fmt.Sprint(info.Size(), info.ModTime().UnixNano()) }
@@ -68,11 +69,23 @@ func installFiles(archive io.Reader, dir string, allowsLinks bool) error {
 		}
 		return err
 	})
-	text, jsonErr := json.Marshal(next)
-	if err = errors.Join(err, jsonErr); err != nil {
+	if err != nil {
 		return err
 	}
-	return errors.Join(old.removeDeleted(dir, next), atomicfile.WriteBytes(filepath.Join(dir, indexFile), text), os.RemoveAll(staging))
+	for name, entry := range old {
+		if entry.IsCopy {
+			next[name] = entry
+		}
+	}
+	return errors.Join(old.removeDeleted(dir, next), next.write(dir), os.RemoveAll(staging))
+}
+
+func (index projectIndex) write(dir string) error {
+	text, err := json.Marshal(index)
+	if err != nil {
+		return err
+	}
+	return atomicfile.WriteBytes(filepath.Join(dir, indexFile), text)
 }
 
 func moveIfEdited(from, to string, old indexEntry) (indexEntry, error) {
@@ -81,7 +94,7 @@ func moveIfEdited(from, to string, old indexEntry) (indexEntry, error) {
 	if err = errors.Join(err, statErr); err != nil || digest == old.Digest {
 		return old, err
 	}
-	return indexEntry{digest, stampFile(info)}, os.Rename(from, to)
+	return indexEntry{Digest: digest, Stamp: stampFile(info)}, os.Rename(from, to)
 }
 
 // removeDeleted removes the Python modules that the project no longer has, since they could hide others.

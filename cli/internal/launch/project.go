@@ -66,12 +66,17 @@ func PackRun(file string, cfg config.Config, s Spec, isExcluded ExcludeFunc) (Pr
 		root = string(p.Folder)
 	}
 	selection := bundle.Selection{IsShared: s.Traits().SharesFiles, IsExcluded: func(path string) bool { return isExcluded(root, path) }}
+	selection.SentApart = s.Copies
 	var warning string
 	if selection.Model, warning, err = findStartModel(string(cfg.Problem.Start), root, s); err != nil {
 		return Project{}, err
 	}
 	b, err := bundle.PackForLaunch(file, cfg, selection)
-	if err != nil {
+	if unsent := (*bundle.UnsentFileError)(nil); s.IsFromRun && errors.As(err, &unsent) {
+		return Project{}, adviseOnUnsentFile(root, unsent)
+	} else if s.IsFromRun && errors.Is(err, bundle.ErrTooLarge) {
+		return Project{}, console.Usagef("%v, or send them with --copy PATH, which has no such limit", err)
+	} else if err != nil {
 		return Project{}, console.Usagef("%v", err)
 	}
 	b.Order.Nonce = "" // equal projects have equal archives
@@ -88,6 +93,26 @@ func PackRun(file string, cfg config.Config, s Spec, isExcluded ExcludeFunc) (Pr
 	}
 	project.digest, err = digestWritten(b, selection.IsShared)
 	return project, err
+}
+
+// adviseOnUnsentFile speaks to the user of weir run, who has written no config.
+func adviseOnUnsentFile(root string, unsent *bundle.UnsentFileError) error {
+	where, advice := unsent.Key, "add --copy "+words.ShellQuote(unsent.Name)+", or give its absolute path on the machines"
+	if where == "problem.command" {
+		where = "the command"
+	}
+	if _, missing := os.Stat(filepath.Join(root, unsent.Name)); missing != nil {
+		advice = "name a path in another folder, or an absolute one"
+	} else if venv, _, _ := strings.Cut(unsent.Name, "/bin/"); isVirtualEnvironment(filepath.Join(root, venv)) {
+		advice = "call it by its name, and activate the machines' own environment, as in --setup '. ~/venv/bin/activate'"
+	}
+	return console.Usagef("%s names %s, which the machines do not get, because it is ignored by git, a link, or in runs/: %s",
+		where, unsent.Name, advice)
+}
+
+func isVirtualEnvironment(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "pyvenv.cfg"))
+	return err == nil
 }
 
 // FindTrainer returns the program that a config's problem.command starts, or "".
@@ -143,6 +168,9 @@ func (l *Launch) DescribeLeftOut(project Project) string {
 	}
 	// Keys and results are many files in deep folders, and would hide the rest.
 	slices.SortStableFunc(names, func(a, b string) int { return strings.Count(a, "/") - strings.Count(b, "/") })
+	if l.IsFromRun { // its folder is removed when it ends
+		return fmt.Sprintf("not copied: %s (--copy PATH sends one)", MaskLines(words.ShortList(names)))
+	}
 	what := "not copied"
 	if l.Traits().SharesFiles {
 		what = "only linked, or left out"

@@ -108,8 +108,15 @@ func (s *backend) inspectLaunch(ctx context.Context) (*Hosts, inspection, error)
 	return h, h.inspectProcesses(ctx, h.Processes), ctx.Err()
 }
 
-// installProject gives a machine weir and the project, unless it has them.
+// installProject gives a machine weir, the project and the files of --copy, unless it has them.
 func (s *backend) installProject(ctx context.Context, machine string) error {
+	if err := s.installArchive(ctx, machine); err != nil {
+		return err
+	}
+	return s.installCopies(ctx, machine, launch.ProjectFolder)
+}
+
+func (s *backend) installArchive(ctx context.Context, machine string) error {
 	h := s.newHosts(s.layout)
 	var out strings.Builder
 	err := h.runRemotely(ctx, machine, nil, &out,

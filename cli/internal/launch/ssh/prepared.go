@@ -94,8 +94,12 @@ const (
 
 func (s *backend) installFreshCopy(ctx context.Context, machine string) error {
 	h := s.newHosts(s.layout)
-	return h.runRemotely(ctx, machine, newFileInput(s.JoinPath(launch.ProjectFile)), nil,
+	err := h.runRemotely(ctx, machine, newFileInput(s.JoinPath(launch.ProjectFile)), nil,
 		h.inDir("rm -rf "+freshFolder+"; ./weir launch step install "+freshProject))
+	if err != nil {
+		return err
+	}
+	return s.installCopies(ctx, machine, freshProject)
 }
 
 // RunAlone implements launch.ScriptBackend.
