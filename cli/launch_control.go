@@ -36,7 +36,7 @@ func (a launchArg) withBackend(term console.Terminal, use func(*launch.Launch, l
 	}
 	b, disconnect := openBackend(l, term)
 	defer disconnect()
-	return use(l, b)
+	return launch.Reword(use(l, b), l.NameMachines)
 }
 
 // changeLaunch is withBackend for a command that no other may run beside.
@@ -98,7 +98,7 @@ func warnOfExcludedClients(ctx context.Context, term console.Terminal, l *launch
 	}
 	if len(excluded) > 0 {
 		fmt.Fprintf(term.Err, "weir: warning: the run still excludes %s, until the workers restart: correct the cause, and use %s and then %s\n",
-			words.ShortList(excluded), l.FormatCommand("pause"), l.FormatCommand("update"))
+			l.NameMachines(words.ShortList(excluded)), l.FormatCommand("pause"), l.FormatCommand("update"))
 	}
 }
 
@@ -128,7 +128,7 @@ func (c *launchPauseCmd) Run(ctx context.Context, term console.Terminal) error {
 
 type launchFetchCmd struct {
 	launchArg
-	Out string `placeholder:"DIR" help:"Folder for the results (default: that of the last fetch, or runs/NAME-N)."`
+	Out string `placeholder:"DIR" help:"Folder for the results (default: that of the last fetch, that of weir run, or runs/NAME-N)."`
 }
 
 // Run fetches the results so far.
@@ -160,17 +160,27 @@ func (c *launchFetchCmd) fetchResults(
 	return out, err
 }
 
+// chooseFolder returns the folder for the results.
+func (c *launchFetchCmd) chooseFolder(l *launch.Launch) (string, error) {
+	if out := cmp.Or(c.Out, l.ReadResults().Dir); out != "" {
+		return out, nil
+	}
+	if entries, _ := os.ReadDir(l.Out); l.Out != "" && len(entries) == 0 { // another run may have taken that folder
+		return l.Out, nil
+	}
+	return runfolder.NextRunFolder(runfolder.DefaultParent, l.Name)
+}
+
 func (c *launchFetchCmd) fetchResultsLocked(
 	ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend, stage launch.Stage,
 ) (out string, err error) {
-	if out = cmp.Or(c.Out, l.ReadResults().Dir); out == "" {
-		if out, err = runfolder.NextRunFolder(runfolder.DefaultParent, l.Name); err != nil {
-			return "", err
-		}
+	if out, err = c.chooseFolder(l); err != nil {
+		return "", err
 	}
 	if entries, _ := os.ReadDir(out); len(entries) > 0 && !launch.IsSameFile(out, l.ReadResults().Dir) { // a new folder has none
 		return "", console.Usagef("--out %s: is not empty: choose another", out)
 	}
+	term.Err = l.NameMachinesIn(term.Err)
 	incoming := filepath.Join(out, incomingFolder)
 	if err := os.RemoveAll(incoming); err != nil {
 		return "", err
@@ -239,9 +249,9 @@ func (c *launchFetchCmd) reportOutcome(
 	}
 	out, err := c.fetchResults(ctx, term, l, b, stage)
 	printStartNote(term, l)
-	launch.PrintTrainerErrors(term.Err, out, chooseLogScope(l, out, outcome))
+	launch.PrintTrainerErrors(l.NameMachinesIn(term.Err), out, chooseLogScope(l, out, outcome))
 	if l.IsPrivate {
-		launch.PrintLoggedFindings(term.Err, out, l.ShownFindings(), false)
+		launch.PrintLoggedFindings(l.NameMachinesIn(term.Err), out, l.ShownFindings(), false)
 	}
 	if err != nil || l.Traits().Subject == launch.Sweep {
 		return errors.Join(outcome, err)

@@ -82,6 +82,7 @@ func TestScripts(t *testing.T) {
 			"status":  exitStatus,
 			"waitfor": waitFor,
 			"cluster": writeClusterFile,
+			"ports":   reservePortRow,
 		},
 	})
 }
@@ -123,6 +124,22 @@ func writeClusterFile(ts *testscript.TestScript, neg bool, args []string) {
 		text += ", " + kind + ": " + at
 	}
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(text+"}]\nworkers: [{id: worker-1, clients: 0-3}]\n"), 0o666))
+}
+
+// reservePortRow sets a variable to the first of four free ports in a row: ports NAME.
+func reservePortRow(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 1 {
+		ts.Fatalf("usage: ports NAME")
+	}
+	for {
+		first, err := freeport.ReservePorts([]int{0})
+		ts.Check(err)
+		wanted := []int{first[0], first[0] + 1, first[0] + 2, first[0] + 3}
+		if row, err := freeport.ReservePorts(wanted); err == nil && slices.Equal(row, wanted) {
+			ts.Setenv(args[0], strconv.Itoa(row[0]))
+			return
+		}
+	}
 }
 
 func port(l net.Listener) string { return strconv.Itoa(l.Addr().(*net.TCPAddr).Port) }

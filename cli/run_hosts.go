@@ -16,7 +16,6 @@ import (
 	"weir/cli/console"
 	"weir/cli/internal/alone"
 	"weir/cli/internal/delivery"
-	"weir/cli/internal/display"
 	"weir/cli/internal/launch"
 	"weir/cli/internal/runfolder"
 	"weir/config"
@@ -49,7 +48,7 @@ func (r hostedRun) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	wait := l.FormatCommand("wait") + " --out " + display.ShellQuote(out)
+	wait := l.FormatCommand("wait")
 	fmt.Fprintf(r.term.Err, "%s is started. From another terminal, in this folder:\n  pause          %s\n  resume         %s && %s\n"+
 		"  add a machine  %s --add HOST\n", l.Name, l.FormatCommand("pause"), l.FormatCommand("start"), wait, l.FormatCommand("scale"))
 	err = (&launchWaitCmd{launchFetchCmd: launchFetchCmd{arg, out}}).Run(ctx, r.term)
@@ -141,7 +140,19 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 	if err != nil {
 		return "", "", errors.Join(err, r.removeUnstartedLaunch(ctx, dir))
 	}
-	return dir, out, nil
+	return dir, out, recordOut(dir, out)
+}
+
+// recordOut lets a later weir launch wait write the folder that this command would have.
+func recordOut(dir, out string) error {
+	l, err := launch.Open(dir)
+	if err == nil {
+		l.Out, err = filepath.Abs(out)
+	}
+	if err != nil {
+		return err
+	}
+	return l.Save()
 }
 
 // prepareLaunch finds the mistakes that need no script, the quickest first. It returns the first port of the nodes.

@@ -3,7 +3,6 @@ package trainer
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"weir/internal/finding"
 )
@@ -63,8 +62,7 @@ type crashLoop struct {
 func (l *crashLoop) recordExit(p scriptProgress, exitErr *Error, client int, isUnlimited bool) (warning finding.Finding, err *Error) {
 	cause, now, limit := exitErr, crashLoop{from: p.steps, to: p.steps + p.lastRoundSteps}, maxCrashesInOneRound
 	if a := p.failure; a != nil {
-		fields := strings.SplitN(a.Error, ": ", 3) // the message may have numbers that vary
-		now = crashLoop{place: strings.Join(fields[:min(2, len(fields))], ": "), from: a.Step, to: a.Step + 1}
+		now = crashLoop{place: LocateError(a.Error), from: a.Step, to: a.Step + 1}
 		cause, limit = a.toError(), maxErrorsAtOneStep
 	}
 	if !p.startsOver || p.steps == 0 || p.hasEndedEarly(cause) {

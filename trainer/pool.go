@@ -238,6 +238,9 @@ func (p *pool) deliverResponse(s *session, a *response) {
 	if slot.pendingOp == "work" {
 		p.updateMedianRoundTime(time.Since(slot.startedAt))
 	}
+	if a.Op == "done" && !s.progress.hasTrained {
+		p.noteStuck(s.number, nil)
+	}
 	s.progress.recordResponse(a)
 	a.wait = s.timer.recordAnswer(slot)
 	slot.pendingOp = ""

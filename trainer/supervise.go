@@ -23,6 +23,7 @@ func (p *pool) superviseProcess(number int) {
 	runtime.LockOSThread() // see childproc.Start
 	defer runtime.UnlockOSThread()
 	var loop crashLoop
+	var repeated repeatedError
 	var backoff retry.Backoff
 	previousStart := "" // of the last process that a successor may resume from
 	for failures, hasTrained := 0, false; ; {
@@ -33,6 +34,11 @@ func (p *pool) superviseProcess(number int) {
 		}
 		if s != nil && s.ready {
 			failures, backoff, hasTrained = 0, retry.Backoff{}, hasTrained || s.progress.hasTrained
+			if repeated.recordExit(s.progress, time.Now()) {
+				p.noteStuck(number, s.progress.failure)
+			} else {
+				p.noteStuck(number, nil)
+			}
 			if s.progress.startsOver {
 				previousStart = strconv.FormatInt(startedAt.UnixNano(), 10)
 			}

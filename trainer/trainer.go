@@ -113,6 +113,7 @@ func Open[T vec.Float](ctx context.Context, c Config, r RunInfo) (*Pool[T], erro
 	if err := p.kept.open(&c); err != nil {
 		return nil, err
 	}
+	p.forgetStuckScripts()
 	if err := p.startProcesses(ctx); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}

@@ -119,6 +119,8 @@ type Launch struct {
 	IsUploaded bool `json:",omitzero"`
 	// RecordsExits is false up to release 0.8.0, whose workers do not note how a prepared script has exited.
 	RecordsExits bool `json:",omitzero"`
+	// Out is the absolute folder that weir run has chosen for the results.
+	Out string `json:",omitempty"`
 
 	shown *finding.Shown
 }

@@ -2,6 +2,7 @@ package launch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -100,6 +101,8 @@ type ScriptFollower struct {
 	pattern      string
 	reader       OutputReader
 	partialLines map[int]string // by the trainer's number
+
+	replacementsTried int
 }
 
 // NewScriptFollower returns the follower of a client. Each PrintNew reads the launch's folder into l again.
@@ -139,12 +142,28 @@ func (f *ScriptFollower) PrintNew(ctx context.Context, b Backend, out io.Writer)
 	reading, cancel := context.WithTimeout(ctx, followTimeout)
 	defer cancel()
 	err := f.printLines(reading, b, out)
-	if workers := f.launch.Plan.Workers; ctx.Err() == nil && len(workers) > 1 && (err != nil || f.reader.Worker == "") {
-		next := workers[(slices.IndexFunc(workers, func(w config.Worker) bool { return w.ID == f.reader.Worker })+1)%len(workers)]
-		f.client = slices.Collect(next.Clients.All())[0]
-		f.pattern = fmt.Sprint(f.client)
-		_, err = fmt.Fprintf(out, "weir: now showing the script of %s, from its start\n", next.ID)
+	if ctx.Err() != nil || err == nil && f.reader.Worker != "" {
+		return err
 	}
+	return cmp.Or(f.tryAnotherScript(ctx, b, out), err)
+}
+
+// tryAnotherScript follows the next worker's script, unless that does not answer either: this machine may be offline.
+func (f *ScriptFollower) tryAnotherScript(ctx context.Context, b Backend, out io.Writer) error {
+	others := slices.DeleteFunc(slices.Clone(f.launch.Plan.Workers), func(w config.Worker) bool { return w.ID == f.reader.Worker })
+	if len(others) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, followTimeout)
+	defer cancel()
+	next := others[f.replacementsTried%len(others)]
+	f.replacementsTried++
+	if err := b.RunInWorkerFolder(ctx, next.ID, io.Discard, "true"); err != nil {
+		return err
+	}
+	f.client = slices.Collect(next.Clients.All())[0]
+	f.pattern = fmt.Sprint(f.client)
+	_, err := fmt.Fprintf(f.launch.NameMachinesIn(out), "weir: now showing the script of %s, from its start\n", next.ID)
 	return err
 }
 

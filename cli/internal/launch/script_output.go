@@ -26,7 +26,7 @@ const scriptLogFile = "script.log"
 func FindScriptLog(dir string) string { return filepath.Join(dir, scriptLogFile) }
 
 // trainerFilePattern matches weir's part of a fetched trainersFolder. A script may have a folder of that name too.
-var trainerFilePattern = regexp.MustCompile(`^\d+\.(log|exit|files)$`)
+var trainerFilePattern = regexp.MustCompile(`^\d+\.(log|exit|stuck|files)$`)
 
 // GatherOutput moves a script's fetched files into OutputFolders, and notes that they are the run's result.
 func GatherOutput(dir string, s delivery.Script) error {

@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,6 +106,7 @@ func (r *logReader) printNews(ctx context.Context, out io.Writer, s *web.Status)
 // statusPrinter shows the statuses of a launch: its progress, who is lost or back, and its findings.
 type statusPrinter struct {
 	out        io.Writer
+	notices    io.Writer // out, if it is nil
 	name       string
 	nameHosts  func(finding.Finding) finding.Finding // may be nil
 	format     func(web.Status) string
@@ -122,7 +124,7 @@ func (p *statusPrinter) printNotices(s *web.Status) {
 		}
 	}
 	for _, notice := range append(p.attendance.TakeNotices(s, time.Now()), p.findings.TakeNotices(s)...) {
-		fmt.Fprintf(p.out, "weir: %s\n", notice)
+		fmt.Fprintf(cmp.Or(p.notices, p.out), "weir: %s\n", notice)
 	}
 }
 
@@ -165,9 +167,10 @@ func (p *statusPrinter) observeLaunch(ctx context.Context, b Backend) (State, er
 
 // Wait shows a launch's progress until its run has ended. The error is a *Failure if it has not ended well.
 func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, formatProgress func(web.Status) string) error {
-	notes := NotePrinter{Out: term.Err}
+	named := l.NameMachinesIn(term.Err)
+	notes := NotePrinter{Out: named}
 	var lastAnswer time.Time
-	printer := &statusPrinter{out: term.Err, name: l.Name, nameHosts: l.NameHosts, format: formatProgress}
+	printer := &statusPrinter{out: term.Err, notices: named, name: l.Name, nameHosts: l.NameHosts, format: formatProgress}
 	printer.findings.Shown = l.ShownFindings()
 	if machines, hasNames := b.(ScriptBackend); hasNames && l.HasClientPerSlot() {
 		printer.attendance.NameMachine = machines.NameMachine
@@ -188,7 +191,10 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 		if s.Status != nil {
 			printer.printNotices(s.Status)
 			if s.Stage == Running {
-				logs.printNews(ctx, term.Err, s.Status)
+				logs.printNews(ctx, named, s.Status)
+				if err := l.pauseIfStuck(ctx, term, b, s.Status); err != nil {
+					return err
+				}
 			}
 		}
 		isSilent := s.Status == nil && len(s.Notes) == 0 && l.Nodes > 0

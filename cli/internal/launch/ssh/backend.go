@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"weir/cli/console"
 	"weir/cli/internal/launch"
@@ -27,6 +28,7 @@ var Launcher = launch.Launcher{
 	WriteFiles:   func(l *launch.Launch, p launch.Project) error { return layout{l}.writeFiles(p) },
 	FormatSubmit: func(l *launch.Launch) string { return l.FormatCommand("start") },
 	NewBackend: func(l *launch.Launch, term console.Terminal, run launch.Runner) launch.Backend {
+		term.Err = l.NameMachinesIn(term.Err)
 		return &backend{layout: layout{l}, run: run, term: term}
 	},
 }
@@ -40,11 +42,11 @@ type backend struct {
 	run              launch.Runner
 	term             console.Terminal
 	lingering, stuck stopwatch
-	saving           stopwatch
+	saving, offline  stopwatch
 }
 
-// remoteParent holds the folders of launches in a machine's home folder.
-const remoteParent = "weir-launches"
+// maxOfflineTime is how long weir run waits while no machine answers, as on a laptop without its network.
+const maxOfflineTime = time.Hour
 
 // listHostProcesses returns the nodes, and every worker that the run has had.
 func (l layout) listHostProcesses() (all []Process) {
@@ -84,7 +86,7 @@ func (s *backend) newHosts(l layout) *Hosts {
 	return &Hosts{
 		Term: console.Terminal{Out: io.Discard, Err: s.term.Err}, Run: s.run,
 		Processes:   slices.DeleteFunc(l.listHostProcesses(), isRemoved),
-		Dir:         remoteParent + "/" + l.Name + "-" + l.ID,
+		Dir:         l.NameRemoteFolder(),
 		ClusterFile: l.JoinPath(launch.ClusterFile), Keys: l.JoinPath(launch.KeysFolder),
 		runDir: launch.StateFolder, hasPackage: l.IsFromRun,
 		settings: hostSettings{
@@ -188,6 +190,9 @@ func (s *backend) Start(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
+	if isNew && s.IsFromRun {
+		err = s.explainFailedStart(ctx, h, err)
+	}
 	return launch.UndoChange(ctx, err, func(ctx context.Context) error {
 		started := in.selectProcesses(func(p processState) bool { return isAnswering(p) && !isAlive(p) })
 		if err := h.stopProcesses(ctx, started, io.Discard); err != nil || !isNew || h.inspectProcesses(ctx, processes).hasVersion() {
@@ -246,6 +251,11 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 	if err != nil {
 		return launch.State{}, err
 	}
+	isOffline := s.IsFromRun && len(in.selectProcesses(isAnswering)) == 0
+	if offlineTime := s.offline.measureDuration(isOffline); isOffline {
+		s.stuck, s.lingering = stopwatch{}, stopwatch{} // the machines may answer again one by one
+		return s.describeOffline(offlineTime), nil
+	}
 	state := launch.State{Status: h.readStatus(ctx, in), Notes: in.listInPhases(phaseUnreachable, phaseSaving)}
 	if s.HasClientPerSlot() {
 		state.Notes = append(in.listSilentMachines(), s.describeEndingScripts(in)...)
@@ -290,6 +300,16 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 		}
 	}
 	return state, nil
+}
+
+// describeOffline returns the state of a run of which nothing is known.
+func (s *backend) describeOffline(offlineTime time.Duration) launch.State {
+	if offlineTime > maxOfflineTime {
+		return launch.State{Stage: launch.Failed, Why: "no machine has answered over ssh for an hour, but the run may continue on them: " +
+			s.FormatCommand("wait") + " follows it again"}
+	}
+	return launch.State{Notes: []string{"no machine answers over ssh, so this one may be offline. The run does not need it, " +
+		"and weir keeps trying for an hour; if the machines have restarted, use " + s.FormatCommand("start")}}
 }
 
 // ControlRun implements launch.Backend.

@@ -1,0 +1,52 @@
+package ssh
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weir/cli/internal/launch"
+)
+
+func TestALaptopWithoutItsNetworkKeepsTrying(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		answering := ""
+		b, _ := newAnsweredBackend(t, 0, func(machine, _ string, _ io.Reader, _ io.Writer) error {
+			if machine != answering {
+				return errors.New("ssh: network is unreachable")
+			}
+			return nil
+		})
+		if err := b.SaveSubmission(launch.Submission{}); err != nil {
+			t.Fatal(err)
+		}
+		expect := func(after time.Duration, stage launch.Stage, text string) {
+			t.Helper()
+			time.Sleep(after)
+			s, err := b.Observe(t.Context())
+			if said := s.Why + strings.Join(s.Notes, "\n"); err != nil || s.Stage != stage || !strings.Contains(said, text) {
+				t.Fatalf("stage %d, %v: %s", s.Stage, err, said)
+			}
+		}
+		expect(0, launch.Running, "no machine answers over ssh, so this one may be offline")
+		expect(200*time.Second, launch.Running, "keeps trying")
+		answering = "gpu4"
+		expect(time.Second, launch.Running, "gpu1 does not answer")
+		answering = ""
+		expect(0, launch.Running, "offline")
+		expect(maxOfflineTime+time.Second, launch.Failed, "the run may continue on them: "+b.FormatCommand("wait"))
+
+		b.IsFromRun = false // a job script may rely on the end of its wait
+		expect(0, launch.Running, "")
+		expect(launch.MaxSilence+time.Second, launch.Failed, "the run lacks a worker")
+	})
+}
+
+func TestAMissingPackageOfWeirIsNotInstalled(t *testing.T) {
+	if advice := adviseOnMissingModule("ModuleNotFoundError: No module named 'weir'", "gpu1"); !strings.Contains(advice, "PYTHONPATH") {
+		t.Error(advice)
+	}
+}

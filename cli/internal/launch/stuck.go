@@ -1,0 +1,55 @@
+package launch
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"weir/cli/console"
+	"weir/coordinator/web"
+	"weir/internal/finding"
+	"weir/trainer"
+)
+
+// findCommonError returns the error at which the scripts of all present workers are stuck, or "".
+func (l *Launch) findCommonError(ctx context.Context, b Backend, s *web.Status) (common string) {
+	isFailing := slices.ContainsFunc(s.Alarms, func(a web.Alarm) bool { return a.Kind == web.FailingClient })
+	hasFailed := isFailing || finding.Set(s.Findings).Has(finding.Retrying)
+	if !l.IsFromRun || l.IsPrivate || !hasFailed || s.Stopped != "" {
+		return ""
+	}
+	for _, w := range l.Plan.Workers {
+		if !HasJoined(s, w.ID) {
+			continue
+		}
+		var out LimitedBuffer
+		err := b.RunInWorkerFolder(ctx, w.ID, &out, "cat trainers/*"+trainer.StuckSuffix+" 2>/dev/null; true")
+		failures := slices.Collect(strings.Lines(string(out)))
+		if err != nil || len(failures) < w.Clients.Len() {
+			return ""
+		}
+		for _, failure := range failures {
+			if failure = strings.TrimSpace(failure); common == "" {
+				common = failure
+			} else if trainer.LocateError(failure) != trainer.LocateError(common) {
+				return ""
+			}
+		}
+	}
+	return common
+}
+
+// pauseIfStuck pauses a run whose further retries would only repeat an error, and then returns a *Failure.
+func (l *Launch) pauseIfStuck(ctx context.Context, term console.Terminal, b Backend, s *web.Status) error {
+	common := l.findCommonError(ctx, b, s)
+	if common == "" {
+		return nil
+	}
+	fmt.Fprintln(term.Err, "weir: the script has failed twice at the same line on every machine: pausing the run")
+	if err := l.WithLock(ctx, term, func() error { return b.Pause(ctx) }); err != nil {
+		return err
+	}
+	return &Failure{Why: fmt.Sprintf("the script fails on every machine: %s\ncorrect it, and continue the run with %s; "+
+		"if the cause lay outside the script, use %s", MaskLines(common), l.FormatCommand("update"), l.FormatCommand("start"))}
+}
