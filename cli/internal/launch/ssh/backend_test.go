@@ -1,9 +1,12 @@
 package ssh
 
 import (
+	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,6 +45,34 @@ func TestALaptopWithoutItsNetworkKeepsTrying(t *testing.T) {
 		b.IsFromRun = false // a job script may rely on the end of its wait
 		expect(0, launch.Running, "")
 		expect(launch.MaxSilence+time.Second, launch.Failed, "the run lacks a worker")
+	})
+}
+
+func TestAddingAMachineStartsNoScriptThatHasJustEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var mu sync.Mutex
+		var started []string
+		b, _ := newAnsweredBackend(t, 0, func(machine, command string, _ io.Reader, _ io.Writer) error {
+			mu.Lock()
+			defer mu.Unlock()
+			if strings.Contains(command, "./weir worker") {
+				started = append(started, machine)
+			}
+			return nil
+		})
+		h := b.newHosts(b.layout)
+		next := h.Processes
+		h.Processes = next[:len(next)-1]
+		var in inspection
+		for _, p := range h.Processes {
+			in = append(in, processState{Process: p, pid: map[bool]string{true: "7"}[p.ID != "worker-1"]})
+		}
+		err := h.changeWorkers(t.Context(), in, workerChange{
+			next: next, keepsOthers: true, install: func(context.Context, string) error { return nil }, save: func() error { return nil },
+		})
+		if slices.Sort(started); err != nil || !slices.Equal(started, []string{"gpu2", "gpu4"}) {
+			t.Error(started, err)
+		}
 	})
 }
 

@@ -195,13 +195,17 @@ func (h *Hosts) changeWorkers(ctx context.Context, in inspection, c workerChange
 		}
 	}
 	var movesBack []launch.Move
-	stopped := both
+	stopped, started := both, next
 	if c.keepsOthers { // a restart would cost their scripts their variables
 		stopped = slices.DeleteFunc(slices.Clone(old), func(p Process) bool { return slices.Contains(listIDs(next), p.ID) })
+		// The run may have ended while a new machine got its files. A script that started again would spoil its result.
+		started = slices.DeleteFunc(slices.Clone(next), func(p Process) bool {
+			return p.Role == workerRole && slices.Contains(listIDs(alive), p.ID)
+		})
 	}
 	if err = h.moveClients(ctx, stopped, moves); err == nil {
 		movesBack = launch.ReverseMoves(moves)
-		err = h.restartWorkers(ctx, next, next, c.save)
+		err = h.restartWorkers(ctx, next, started, c.save)
 	}
 	if err == nil {
 		return nil
