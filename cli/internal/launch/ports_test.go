@@ -28,7 +28,8 @@ func TestHeldPortsAnswerUntilTheInputEnds(t *testing.T) {
 		t.Error(got)
 	}
 	var second strings.Builder
-	if err := HoldPorts(t.Context(), in, &second, addresses); err != nil || second.String() != fmt.Sprintf("port %d is in use\n", ports[0]) {
+	err = HoldPorts(t.Context(), in, &second, addresses)
+	if err != nil || second.String() != fmt.Sprintf("port %d is in use\n", ports[0]) {
 		t.Error(err, &second)
 	}
 	input.Close()

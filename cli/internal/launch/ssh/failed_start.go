@@ -12,7 +12,8 @@ import (
 )
 
 var (
-	logNotePattern       = regexp.MustCompile(`; its log: ` + launch.StateFolder + `/\S+`)
+	// needlessPattern matches the path of a script's log, and the routine entries among a worker's last lines.
+	needlessPattern      = regexp.MustCompile(`; its log: ` + launch.StateFolder + `/\S+|\n +\d{4}-\S+  info  .*`)
 	missingModulePattern = regexp.MustCompile(`ModuleNotFoundError: No module named '([\w.]+)'\s*$`)
 )
 
@@ -31,7 +32,7 @@ func (s *backend) explainFailedStart(ctx context.Context, h *Hosts, cause error)
 	if file := s.saveOutput(ctx, failed[0]); file != "" {
 		more += fmt.Sprintf("\nwhat the script has printed on %s is now in %s", failed[0].Machine, words.ShellQuote(file))
 	}
-	return launch.Reword(cause, func(text string) string { return logNotePattern.ReplaceAllString(text, "") + more })
+	return launch.Reword(cause, func(text string) string { return needlessPattern.ReplaceAllString(text, "") + more })
 }
 
 func adviseOnMissingModule(failure, machine string) string {

@@ -14,8 +14,9 @@ import (
 
 // listRunningCommand prints, for each process of a launch that runs on a machine, that launch's folder there and its
 // project's folder on the machine that has made it.
-const listRunningCommand = `exec 2>/dev/null; for f in ` + launch.RemoteParent + `/*/*.pid; do (cd "${f%/*}" && i=${f##*/} && i=${i%.pid} && ` +
-	isAliveCommand + ` && printf '%s|%s\n' "${PWD##*/}" "$(tail -n 1 ` + launch.StateFolder + `/$i.origin)"); done; true`
+const listRunningCommand = `exec 2>/dev/null; for f in ` + launch.RemoteParent + `/*/*.pid; do ` +
+	`(cd "${f%/*}" && i=${f##*/} && i=${i%.pid} && ` + isAliveCommand + ` && ` +
+	`printf '%s|%s\n' "${PWD##*/}" "$(tail -n 1 ` + launch.StateFolder + `/$i.origin)"); done; true`
 
 // warnOfOtherRuns names the launches that still run on the machines. It is the first contact with them.
 func (s *backend) warnOfOtherRuns(ctx context.Context) error {

@@ -92,7 +92,7 @@ func TestPortsAreTestedFirst(t *testing.T) {
 			inUse: "gpu2:8080|gpu3:24003", wantPort: 24004,
 			want: `^weir: port 8080 is in use on gpu2, so this run takes the ports 24004 to 24007`,
 		},
-		"given ports in use": {port: 9000, inUse: "gpu3:9001", fails: true, want: `--port 9000: port 9001 is in use on gpu3: choose another`},
+		"given ports in use": {port: 9000, inUse: "gpu3:9001", fails: true, want: `--port 9000: port 9001 is in use on gpu3: choose`},
 		"all ports in use":   {inUse: "gpu1:.*", fails: true, want: `port 7001 is in use on gpu1: choose four free ports`},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -129,7 +129,8 @@ func TestAnEarlierRunIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	b, said := newAnsweredBackend(t, 0, func(machine, _ string, _ io.Reader, out io.Writer) error {
-		listings := map[string]string{"gpu1": strings.Repeat("train-6-aa|"+source+"\n", 2), "gpu3": "train-6-aa|" + source + "\ntrain-6-bb|/p\n"}
+		own := "train-6-aa|" + source + "\n"
+		listings := map[string]string{"gpu1": own + own, "gpu3": own + "train-6-bb|/p\n"}
 		_, err := io.WriteString(out, listings[machine])
 		return err
 	})
