@@ -39,7 +39,7 @@ class ProgramHook(BuildHookInterface[Any]):
                 if file.is_relative_to(root):
                     copy = Path(self._own.name, name)
                     copy.parent.mkdir(parents=True, exist_ok=True)
-                    file = shutil.copy(file, copy)
+                    file = Path(shutil.copy(file, copy))
                 build_data["force_include"][str(file)] = f"{GO_FOLDER}/{name}"
             return
         if "WEIR_BUILT" in os.environ:
