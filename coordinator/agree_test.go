@@ -149,7 +149,9 @@ func requireAllCellsAgree(t *testing.T, pairwise bool) {
 		"clients={durations: [0.3, 0.5, 0.7, 1, 1.3, 2.9]}",
 	}
 	g, untested := cells.NewGenerator(base...)
-	if want := []string{"local.overlap", "aggregate.weights=block"}; !slices.Equal(untested, want) {
+	// These need a program. python/tests/test_gain.py has those of a prepared script.
+	want := []string{"local.overlap", "aggregate.weights=block", "outer.kind=gain", "outer.raise_rate=true"}
+	if !slices.Equal(untested, want) {
 		t.Errorf("no valid config has %q, want only %q: extend prerequisites", untested, want)
 	}
 	for i, c := range g.Generate(t, pairwise) {

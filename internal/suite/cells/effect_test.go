@@ -196,7 +196,7 @@ func requireEffects(t *testing.T, w *way, problemSet string, keys *regexp.Regexp
 			if effect == "" {
 				t.Errorf("%s changes no model, and weir does not name it", c.name)
 			}
-			needsProgram := c.name == "local.overlap" || c.name == "aggregate.weights=block"
+			needsProgram := slices.Contains([]string{"local.overlap", "aggregate.weights=block", "outer.kind=gain", "outer.raise_rate=true"}, c.name)
 			if effect == "refused" && problemSet == builtIn && !needsProgram {
 				t.Errorf("no valid config has %s: extend contexts", c.name)
 			}
