@@ -19,7 +19,7 @@ type repeatDetector struct{ last protocol.Hello }
 // recordHeartbeat reports whether h is a repeat. Any field that is not cleared here counts as a change.
 func (d *repeatDetector) recordHeartbeat(h protocol.Hello) (isRepeat bool) {
 	h.Newest, h.Since, h.Clock, h.Joined = protocol.Newest{}, protocol.ExchangeID{}, protocol.Exchange{}, 0
-	h.Delays = protocol.Delays{} // they grow throughout a round, and only a tick reads them
+	h.Delays, h.Scripts = protocol.Delays{}, nil // they grow throughout a round, and only a tick reads them
 	if reflect.DeepEqual(&h, &d.last) {
 		return !h.Leaving && !h.HasOffer()
 	}

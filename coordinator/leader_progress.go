@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/internal/finding"
+	"weir/internal/phase"
 	"weir/keys"
 	"weir/ledger"
 	"weir/replica"
@@ -138,6 +139,9 @@ func (l *leader[T]) publishProgress() {
 		now := l.sessions.leaseClock.now
 		view := l.sessions.newView(l.waits.trackWait(l.decideProgressLocked(s).Wait, now, describe))
 		listOpen := func() finding.Evidence { return l.listOpenWorkLocked(s, view.wait) }
+		if slices.ContainsFunc(view.scripts, phase.Status.IsAdvancing) {
+			l.standstill.recordAdvance(now)
+		}
 		if !s.Finished {
 			view.findings = append(view.findings, l.standstill.findStandstill(markProgress(s, view.steps), now, listOpen))
 		}

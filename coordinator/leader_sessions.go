@@ -12,6 +12,7 @@ import (
 
 	"weir/config"
 	"weir/internal/finding"
+	"weir/internal/phase"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
@@ -48,6 +49,7 @@ type workerSession struct {
 	unreportedRejectedProcess string           // a rejected process that has not yet been reported to this worker
 	joinedAtRunTime           int64            // when this process joined this leader, if it was new
 	passingFindings           []finding.Finding
+	scripts                   []phase.Status
 	repeats                   repeatDetector
 }
 
@@ -68,6 +70,7 @@ type sessionView struct {
 	workers     map[string]*workerSession // those that have reached this leader, and whose leases last
 	withdrawals map[uint32]withdrawal
 	steps       problem.RoundSteps // of the workers' long rounds
+	scripts     []phase.Status     // by client
 	findings    []finding.Finding  // the passing ones that only the leader knows, except for alarms; some may be zero
 }
 
@@ -208,10 +211,12 @@ func (t *sessionTable) newView(wait *replica.Wait) *sessionView {
 		if d := t.readDelays(w); d != nil {
 			view.steps.Done, view.steps.Planned = view.steps.Done+d.Steps.Done, view.steps.Planned+d.Steps.Planned
 		}
+		view.scripts = append(view.scripts, t.readScripts(w)...)
 		if w.passingFindings != nil {
 			delayed = append(delayed, name)
 		}
 	}
+	slices.SortFunc(view.scripts, func(a, b phase.Status) int { return cmp.Compare(a.Client, b.Client) })
 	slices.Sort(delayed)
 	for _, name := range delayed[:min(len(delayed), maxShownPassingFindings)] {
 		view.findings = append(view.findings, view.workers[name].passingFindings...)
@@ -274,6 +279,25 @@ func (t *sessionTable) readDelays(w *workerSession) *protocol.Delays {
 		return new(protocol.Delays)
 	}
 	return w.delays
+}
+
+// recordScripts keeps the phases of a heartbeat, as far as they are those of the worker's own clients.
+func (w *workerSession) recordScripts(stated []phase.Status) {
+	w.scripts = nil
+	for _, s := range stated[:min(len(stated), len(w.clients))] {
+		if slices.Contains(w.clients, s.Client) {
+			s.Name, s.Reason = phase.Name(problem.Brief(string(s.Name))), problem.Brief(s.Reason)
+			w.scripts = append(w.scripts, s)
+		}
+	}
+}
+
+// readScripts returns the phases that w has lately reported.
+func (t *sessionTable) readScripts(w *workerSession) []phase.Status {
+	if t.isUnresponsive(w) || !w.hasJoined {
+		return nil
+	}
+	return w.scripts
 }
 
 // restoreSessionsLocked rebuilds the worker sessions from the replicated state at the start of a

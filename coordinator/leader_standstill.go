@@ -37,6 +37,11 @@ type standstillWatch struct {
 	age    time.Duration   // that stated has
 }
 
+// recordAdvance notes progress that no progressMark shows.
+func (w *standstillWatch) recordAdvance(now time.Duration) {
+	*w = standstillWatch{log: w.log, mark: w.mark, since: now}
+}
+
 // findStandstill returns the finding of a standstill, or the zero one. listOpen returns its evidence.
 func (w *standstillWatch) findStandstill(mark progressMark, now time.Duration, listOpen func() finding.Evidence) finding.Finding {
 	if mark != w.mark {

@@ -10,6 +10,7 @@ import (
 
 	"weir/coordinator/alarms"
 	"weir/internal/build"
+	"weir/internal/phase"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
@@ -168,6 +169,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	if semantics.Has(h.Rules, semantics.ReportedDelays) {
 		w.delays = new(h.Delays)
 	}
+	w.recordScripts(h.Scripts)
 	w.nanosSinceJoin.Store(h.Joined)
 	w.lacksFinalModel, w.passingFindings = h.LacksFinalModel, l.findings.relayWorker(h)
 	if state.Problem != nil {
@@ -322,6 +324,9 @@ func (l *leader[T]) checkOverdueRounds() {
 		l.n.alarms.RecordRoundStart(l.sessions.lastCheckedClient, clientState.Seq, now-age)
 		round := l.describeOpenRound(l.sessions.lastCheckedClient, clientState.Seq)
 		round.Last, round.Waiting = last, s.Ledger.Gathered()
+		round.IsAdvancing = slices.ContainsFunc(l.sessions.readScripts(host), func(script phase.Status) bool {
+			return script.Client == round.Client && script.IsAdvancing()
+		})
 		l.n.alarms.CheckOpenRound(round, now)
 	}
 }

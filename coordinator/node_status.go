@@ -111,7 +111,8 @@ func (p *statusReporter[T]) runStatus() web.Status {
 	}
 	s.MainMetrics = diagnose.ListMainMetrics(&p.cfg.Run, v.metrics)
 	sessions := p.findSessions()
-	s.Wait, s.RoundSteps = sessions.readView().wait, sessions.readView().steps
+	view := sessions.readView()
+	s.Wait, s.RoundSteps, s.Scripts = view.wait, view.steps, view.scripts
 	if sessions != nil && !v.started {
 		s.Waiting = int(sessions.missingClientCount.Load())
 	}
@@ -193,7 +194,7 @@ func (p *statusReporter[T]) Report() web.Report {
 		return r
 	}
 	run := p.runStatus()
-	r.RoundSteps = run.RoundSteps
+	r.RoundSteps, r.Scripts = run.RoundSteps, run.Scripts
 	r.Time, r.Done, r.Waiting, r.Awaits, r.Wait, r.Workers = run.Time, run.Done, run.Waiting, run.Awaits, run.Wait, p.workerStatuses()
 	return r
 }

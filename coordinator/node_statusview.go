@@ -56,7 +56,7 @@ func (n *node[T]) publishStatusLocked() {
 	}
 	spending := n.state.Spending()
 	s.run.StepBudget, s.run.Samples, s.run.LearningRate = spending.Budget, spending.Samples, spending.LearningRate
-	s.run.Gain = spending.Gain
+	s.run.Gain, s.run.Outlook = spending.Gain, spending.Outlook
 	if j.Evaluated > 0 {
 		s.run.EvaluatedVersion = new(j.Evaluated - 1)
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 
+	"weir/internal/phase"
 	"weir/kind"
 )
 
@@ -126,6 +127,10 @@ type Machine struct {
 	Cluster bool         // true in a cluster run, false in a simulation
 	// ShowSteps is told every second how far the trainers have come in their long rounds; it may be nil.
 	ShowSteps func(RoundSteps)
+	// PrintsErrors gives Print the trainers' standard error too.
+	PrintsErrors bool
+	// ShowPhases is told every second what the prepared scripts are doing; it may be nil.
+	ShowPhases func([]phase.Status)
 	// OtherData lists a site's further data folders, which may hold its own table.
 	OtherData []string
 	// Hosted lists the clients that train on this machine; empty means all clients.

@@ -118,7 +118,8 @@ func (t *Timeline) describeDifference(run *Timeline) string {
 		return "the training set has other samples here than in the run: split the data after the import of weir, which sets a seed"
 	case t.findEnd() != run.findEnd() || t.Epoch != run.Epoch || t.InEpoch != run.InEpoch || !slices.Equal(t.Intervals, run.Intervals):
 		return fmt.Sprintf("the script's length is %d here, with epochs of %d, but %d and %d in the run, or it validates at other steps: "+
-			"use the same epochs and batch size everywhere, and start a new run after changing them", t.Steps, t.Epoch, run.Steps, run.Epoch)
+			"use the same epochs and batch size everywhere, and start a new run after changing them. A trainer multiplies its batch "+
+			"by the GPUs that it sees: --gpus 1 gives every script one", t.Steps, t.Epoch, run.Steps, run.Epoch)
 	}
 	return ""
 }

@@ -16,6 +16,7 @@ import (
 	"weir/internal/finding"
 	"weir/internal/json"
 	"weir/internal/mask"
+	"weir/internal/phase"
 	"weir/internal/wire"
 	"weir/ledger"
 	"weir/problem"
@@ -122,6 +123,8 @@ type Hello struct {
 	DiskError string `json:",omitzero"`
 	// Delays is zero up to release 0.6.0.
 	Delays Delays `json:",omitzero"`
+	// Scripts has the phases of the worker's prepared scripts.
+	Scripts []phase.Status `json:",omitzero"`
 	// Findings has the worker's passing findings, and lasting ones that this leader has not acknowledged.
 	Findings *finding.Relay `json:",omitzero"`
 	// LacksFinalModel asks the nodes not to exit before this worker has the run's final model.

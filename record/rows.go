@@ -172,6 +172,7 @@ type Summary struct {
 	Samples         uint64                 `json:"samples"`                   // training samples processed for committed updates; repeats count
 	Steps           uint64                 `json:"steps,omitzero"`            // optimiser steps of the committed updates; only with stop.steps
 	OverlappedSteps uint64                 `json:"overlapped_steps,omitzero"` // steps that were taken during transfers, in a run that plans its rounds
+	EpochSteps      uint64                 `json:"epoch_steps,omitzero"`      // of a prepared script that has epochs
 	Gain            *GainEstimate          `json:"gain,omitempty"`            // nil without outer.kind gain
 	Bytes           ByteCounts             `json:"bytes"`
 	Staleness       StalenessSummary       `json:"staleness"`

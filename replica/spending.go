@@ -8,6 +8,18 @@ type Spending struct {
 	Samples       uint64   // that the committed updates have processed
 	LearningRate  *float64 // of the newest update; nil if this process has seen none with a rate
 	Gain          *record.GainEstimate
+	Outlook       *Outlook // nil without a timeline
+}
+
+// Outlook is what lies ahead of a run that follows a script's timeline.
+type Outlook struct {
+	EpochSteps uint64 `json:"epoch_steps,omitzero"` // 0 if the script has no epochs
+	RoundEnd   uint64 `json:"round_end"`            // the position of the next version
+	// Validations counts the boundaries after the newest version, and IsAtBoundary says whether that version is one too.
+	Validations  uint64 `json:"validations"`
+	IsAtBoundary bool   `json:"at_boundary,omitzero"`
+	// StepSeconds is the time in which the newest rounds have advanced by one step, or 0 before they are measured.
+	StepSeconds float64 `json:"step_seconds,omitzero"`
 }
 
 // Spending returns how much of its step budget the run has spent.
@@ -21,5 +33,6 @@ func (r *Run[T]) Spending() Spending {
 	if budget == 0 {
 		return Spending{}
 	}
-	return Spending{r.Ledger.SpentSteps(), budget, r.Journal.Samples, r.Journal.learningRate, scriptTimeline[T]{r}.estimateGain()}
+	script := scriptTimeline[T]{r}
+	return Spending{r.Ledger.SpentSteps(), budget, r.Journal.Samples, r.Journal.learningRate, script.estimateGain(), script.findOutlook()}
 }

@@ -47,6 +47,9 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		s.Clocks = append(s.Clocks, record.NewClock(c))
 	}
 	j.Machines.addToSummary(&s)
+	if outlook := (scriptTimeline[T]{r}).findOutlook(); outlook != nil {
+		s.EpochSteps = outlook.EpochSteps
+	}
 	s.OverlappedSteps, s.Gain = j.Transfers.OverlappedSteps, scriptTimeline[T]{r}.estimateGain()
 	s.LostRounds, s.DepartedClients = slices.Clone(j.Lost), r.listDepartedClients()
 	s.Clipping, s.DownloadLag = r.summariseClipping(), measureLag(j.LagMeter, r.Model)

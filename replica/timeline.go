@@ -113,6 +113,22 @@ func (s scriptTimeline[T]) estimateGain() *record.GainEstimate {
 	return &record.GainEstimate{SpeedUp: present, DoubledSpeedUp: doubled}
 }
 
+// findOutlook returns nil unless the run has a timeline whose length is known.
+func (s scriptTimeline[T]) findOutlook() *Outlook {
+	if s.run.Problem == nil || s.run.Problem.Timeline == nil || !s.run.config.Problem.IsPrepared() {
+		return nil
+	}
+	t, isKnown := s.findTimeline()
+	if !isKnown {
+		return nil
+	}
+	position := s.run.Ledger.SpentSteps()
+	return &Outlook{
+		EpochSteps: t.Epoch, RoundEnd: s.run.Ledger.PlannedPosition(), Validations: timeline.CountBoundaries(t, position),
+		IsAtBoundary: t.IsBoundary(position), StepSeconds: s.run.Journal.Timeline.Speed.FindStepSeconds(),
+	}
+}
+
 // FindPosition returns where a version that is to be evaluated stands on the script's timeline, or 0 without one.
 func (r *Run[T]) FindPosition(version uint64) uint64 {
 	if version == r.Ledger.Version() && r.config.Problem.IsPrepared() {

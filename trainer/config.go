@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/internal/phase"
 	"weir/kind"
 	"weir/problem"
 )
@@ -28,8 +29,11 @@ type Config struct {
 	Print     func(string)  // receives each line that the program prints, in addition to the log; may be nil
 	Warn      func(error)   // receives warnings, such as of rounds that seem to hang; may be nil
 
-	// ShowSteps is that of problem.Machine; it may be nil.
-	ShowSteps func(problem.RoundSteps)
+	// ShowSteps and ShowPhases are those of problem.Machine; they may be nil.
+	ShowSteps  func(problem.RoundSteps)
+	ShowPhases func([]phase.Status)
+	// PrintsErrors gives Print the program's standard error too.
+	PrintsErrors bool
 	// BacksOff restarts a process for about a minute if it has trained before, and now fails to start.
 	BacksOff bool
 

@@ -108,6 +108,9 @@ const startupFailurePrefix = "weir cannot run this trainer: "
 // Unlike after startupFailurePrefix, a new job may succeed.
 const rankFailurePrefix = "weir trainer failed in rank "
 
+// loggedWarningPrefix marks a line of the standard error whose warning the program also sends to weir, which shows it.
+const loggedWarningPrefix = "warning: "
+
 // maxFailureReasonBytes is the length to which a program's reason or warning is truncated.
 const maxFailureReasonBytes = 400
 
@@ -171,8 +174,10 @@ func (l *lineWriter) Write(b []byte) (int, error) {
 		end := bytes.IndexByte(l.partialLine, '\n')
 		switch {
 		case end >= 0:
-			l.print(sanitiseLine(l.partialLine[:end]))
+			l.print(sanitiseLine(dropRedrawnText(l.partialLine[:end])))
 			l.partialLine = l.partialLine[end+1:]
+		case len(l.partialLine) > maxLineBytes && len(dropRedrawnText(l.partialLine)) < maxLineBytes/2:
+			l.partialLine = l.partialLine[len(l.partialLine)-maxLineBytes/2:]
 		case len(l.partialLine) > maxLineBytes:
 			l.print(sanitiseLine(l.partialLine))
 			l.partialLine = nil
@@ -180,6 +185,12 @@ func (l *lineWriter) Write(b []byte) (int, error) {
 			return l.dest.Write(b)
 		}
 	}
+}
+
+// dropRedrawnText returns what a terminal finally shows of a line that a progress bar has redrawn.
+func dropRedrawnText(line []byte) []byte {
+	line = bytes.TrimRight(line, "\r")
+	return line[bytes.LastIndexByte(line, '\r')+1:]
 }
 
 // sanitiseLine removes control characters and invalid UTF-8, which could disturb a terminal.

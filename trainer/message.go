@@ -9,6 +9,7 @@ import (
 	"math"
 
 	"weir/internal/json"
+	"weir/internal/phase"
 	"weir/problem"
 )
 
@@ -58,6 +59,7 @@ type response struct {
 	Warning  string             `json:"warning"`  // a warning to show to the user
 	Warnings []string           `json:"warnings"` // the same, in the last response of a program
 	Findings []reportedFinding  `json:"findings"`
+	Phase    phase.Name         `json:"phase"` // of a notice
 	reportedError
 	IsExplainedInLog bool `json:"see_log"`     // the program has printed its error, and has no traceback
 	HasEndedEarly    bool `json:"ended_early"` // the script has exited on purpose, to be started again

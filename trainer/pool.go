@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weir/internal/finding"
+	"weir/internal/phase"
 	"weir/problem"
 )
 
@@ -19,7 +20,8 @@ type pool struct {
 	run       RunInfo
 	floatBits int // bits per number: 32 or 64
 
-	kept keptFiles
+	kept   keptFiles
+	phases *scriptPhases
 
 	goroutines sync.WaitGroup
 	done       chan struct{} // closed when fatalErr is set
@@ -145,6 +147,7 @@ func (p *pool) markReady(s *session) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s.ready, s.readyAt = true, time.Now()
+	p.phases.enter(s.number, phase.Training, "")
 	delete(p.failingStarts, s.number)
 	p.stateChanged.Broadcast()
 }
@@ -211,6 +214,7 @@ func (p *pool) beginRequest(s *session, slot *slot, op string) (median time.Dura
 		slot.watchdog = s.startWatchdog(p.config.Timeout*time.Duration(s.busySlots), "has not answered for")
 	}
 	clear(slot.steps)
+	p.phases.track(s.number, (*phase.Tracker).RecordRequest)
 	s.requestsSent++
 	return p.medianRoundTime
 }
@@ -239,6 +243,7 @@ func (p *pool) deliverResponse(s *session, a *response) {
 		p.updateMedianRoundTime(time.Since(slot.startedAt))
 	}
 	s.progress.recordResponse(a)
+	p.phases.track(s.number, func(t *phase.Tracker, now time.Time) { t.RecordAnswer(a.Steps, now) })
 	a.wait = s.timer.recordAnswer(slot)
 	slot.pendingOp = ""
 	if slot.abandoned {

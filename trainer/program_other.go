@@ -34,3 +34,5 @@ type sharedMemory struct{}
 
 func (sharedMemory) mapRegion(int, int) ([]byte, error) { return nil, errors.ErrUnsupported }
 func (sharedMemory) growRegion(*[]byte, int, int) error { return errors.ErrUnsupported }
+
+func (*pool) takeLoadingTurn() (release func()) { return func() {} }

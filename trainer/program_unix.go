@@ -87,6 +87,20 @@ func (p *program) startChild(c *Config, number int, socket *os.File, env []strin
 		defer out.Close()
 		p.cmd.Stdout = out
 	}
+	if c.Print != nil && c.PrintsErrors {
+		print := c.labelOutput(number)
+		out, waitForErrors, err := p.log.teeOutput(func(line string) {
+			if !strings.HasPrefix(line, loggedWarningPrefix) {
+				print(line)
+			}
+		})
+		if err != nil {
+			return err
+		}
+		defer out.Close()
+		waitForOutput := p.waitForOutput
+		p.cmd.Stderr, p.waitForOutput = out, func() { waitForOutput(); waitForErrors() }
+	}
 	if p.process, err = childproc.Start(p.cmd); err != nil {
 		return fmt.Errorf("cannot start %s: %w", strings.Join(c.Command, " "), stripPath(err))
 	}

@@ -1,7 +1,10 @@
 package trainer
 
 import (
+	"fmt"
 	"os"
+	"slices"
+	"strings"
 
 	"weir/internal/json"
 )
@@ -19,6 +22,22 @@ func (p *pool) welcome(number int) welcomeMessage {
 		m.Privacy = samplePrivacy
 	}
 	return m
+}
+
+// TrialVariable is set for a script that weir starts only to measure it, or to compare a run with it.
+const TrialVariable = "WEIR_TRIAL=1"
+
+// scriptEnvironment returns what a prepared script needs to know before it has a socket: see PROTOCOL.md.
+func (p *pool) scriptEnvironment(number int) []string {
+	if !p.run.IsPrepared {
+		return nil
+	}
+	env := []string{fmt.Sprint("WEIR_MACHINE=", number)}
+	if devices := p.config.Devices; len(devices) > 0 {
+		all := slices.Compact(slices.Sorted(strings.SplitSeq(strings.Join(devices, ","), ",")))
+		env = append(env, "WEIR_GPUS="+devices[p.config.positionOf(number)%len(devices)], fmt.Sprint("WEIR_MACHINE_GPUS=", len(all)))
+	}
+	return env
 }
 
 // rankEnvironment returns the variables from which a launcher's children learn about the run. Only

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -54,7 +55,8 @@ type session struct {
 
 	sendsFindings bool // its warnings have kinds; only its reader uses this
 
-	progress scriptProgress
+	progress       scriptProgress
+	endLoadingTurn func() // see takeLoadingTurn
 
 	hasFinalModel atomic.Bool // the process is not restarted after its exit
 
@@ -159,7 +161,7 @@ var minSlowRoundTime = 10 * time.Second
 
 // startSlowRoundWarning returns a timer that warns that a client's round seems to hang.
 func (p *pool) startSlowRoundWarning(client int, after time.Duration) *time.Timer {
-	if p.config.Timeout > 0 || p.config.Warn == nil {
+	if p.config.Timeout > 0 || p.config.Warn == nil || p.run.IsPrepared { // watchSteps sees each step of a prepared script
 		return nil
 	}
 	return time.AfterFunc(after, func() {
@@ -173,7 +175,7 @@ func (p *pool) startSlowRoundWarning(client int, after time.Duration) *time.Time
 // warning, since the user may be debugging it.
 func (s *session) startSlowRequestWarning(what string, slot *slot) *time.Timer {
 	p := s.pool
-	if p.config.Timeout > 0 || p.config.Attached != nil {
+	if p.config.Timeout > 0 || p.config.Attached != nil || p.run.IsPrepared {
 		return nil
 	}
 	who, key := "the trainer", "problem.timeout"
@@ -221,6 +223,7 @@ func (s *session) handshake(in *bufio.Reader) error {
 		return err
 	}
 	s.noteHello()
+	s.endLoadingTurn()
 	welcome := s.pool.welcome(s.number)
 	if welcome.Model != nil && !s.wantsStatistics {
 		welcome.Model = welcome.Model.withoutStatistics()
@@ -296,12 +299,22 @@ func (s *session) startHelloTimer() *time.Timer {
 	if s.pool.run.IsPrepared { // without the call, the script would train to its end
 		after := 3 * minSlowRoundTime
 		return time.AfterFunc(after, func() {
-			s.pool.warnOnce(finding.New(finding.NoPrepare, finding.Evidence{"duration": after, "advice": prepareAdvice}))
+			if !s.hasImportedWeir() {
+				s.pool.warnOnce(finding.New(finding.NoPrepare, finding.Evidence{"duration": after, "advice": prepareAdvice}))
+			}
 		})
 	}
 	return time.AfterFunc(helloTimeout, func() {
 		s.pool.warnOnce(finding.New(finding.NoHello, finding.Evidence{"duration": helloTimeout}))
 	})
+}
+
+// importedFile is in the folder of WEIR_KEEP from a prepared script's import of weir until its hello.
+const importedFile = "imported"
+
+func (s *session) hasImportedWeir() bool {
+	_, err := os.Stat(filepath.Join(s.pool.kept.clientFolder(s.number), importedFile))
+	return err == nil
 }
 
 // readHello reads and validates the program's first message.
@@ -370,6 +383,7 @@ func (s *session) dispatchResponses(in *bufio.Reader) error {
 		}
 		if a.Op == "notice" {
 			s.relayFindings(a)
+			s.recordPhase(a.Phase)
 			continue
 		}
 		op, err := s.matchRequest(a)

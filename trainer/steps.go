@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"time"
 
+	"weir/internal/finding"
+	"weir/internal/phase"
 	"weir/problem"
 )
 
@@ -25,10 +27,24 @@ func (p *pool) watchSteps() {
 		case <-tick.C:
 		}
 		steps := p.sumSteps()
-		if steps.Planned > 0 || last.Planned > 0 {
+		if p.config.ShowSteps != nil && (steps.Planned > 0 || last.Planned > 0) {
 			p.config.ShowSteps(steps)
 		}
 		last = steps
+		p.showPhases()
+	}
+}
+
+// showPhases passes on the phases of prepared scripts, and warns of those that have stalled.
+func (p *pool) showPhases() {
+	statuses := p.phases.listStatuses()
+	if statuses != nil && p.config.ShowPhases != nil {
+		p.config.ShowPhases(statuses)
+	}
+	for _, s := range statuses {
+		if s.Name == phase.Stalled && p.config.Timeout == 0 {
+			p.warnOnce(finding.New(finding.StalledScript, finding.Evidence{"duration": time.Duration(s.Seconds) * time.Second}).Of(s.Client))
+		}
 	}
 }
 
@@ -38,8 +54,11 @@ func (p *pool) sumSteps() (sum problem.RoundSteps) {
 	for _, s := range p.sessions {
 		for i := range s.slots {
 			if slot := &s.slots[i]; slot.pendingOp == "work" && slot.steps != nil && time.Since(slot.startedAt) >= stepInterval {
-				sum.Done += int(binary.LittleEndian.Uint32(slot.steps))
-				sum.Planned += int(binary.LittleEndian.Uint32(slot.steps[4:]))
+				done, planned := int(binary.LittleEndian.Uint32(slot.steps)), int(binary.LittleEndian.Uint32(slot.steps[4:]))
+				sum.Done, sum.Planned = sum.Done+done, sum.Planned+planned
+				if planned > 0 {
+					p.phases.track(s.number, func(t *phase.Tracker, now time.Time) { t.RecordSteps(done, planned, now) })
+				}
 			}
 		}
 	}

@@ -1,7 +1,6 @@
 package trainer
 
 import (
-	"fmt"
 	"runtime"
 	"slices"
 	"strconv"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"weir/internal/finding"
+	"weir/internal/phase"
 	"weir/internal/retry"
 	"weir/problem"
 )
@@ -85,11 +85,15 @@ func (p *pool) IsRetryingStart(client int) bool {
 // runProcess runs one process from start to exit, and returns why it exited.
 func (p *pool) runProcess(number int, previousStart string) (*session, *Error) {
 	p.forgetExit(number)
-	program, err := startProgram(&p.config, number, append(p.rankEnvironment(number), "WEIR_PREVIOUS_START="+previousStart))
+	p.phases.enter(number, phase.Loading, "")
+	env := slices.Concat(p.rankEnvironment(number), p.scriptEnvironment(number), []string{"WEIR_PREVIOUS_START=" + previousStart})
+	endLoadingTurn := p.takeLoadingTurn()
+	defer endLoadingTurn()
+	program, err := startProgram(&p.config, number, env)
 	if err != nil {
 		return nil, &Error{What: "could not be run: " + err.Error()}
 	}
-	s := &session{program: program, pool: p, number: number, ended: make(chan struct{})}
+	s := &session{program: program, pool: p, number: number, ended: make(chan struct{}), endLoadingTurn: endLoadingTurn}
 	if !p.addSession(s) {
 		p.goroutines.Go(func() { s.terminate(0) })
 	}
@@ -102,6 +106,7 @@ func (p *pool) runProcess(number int, previousStart string) (*session, *Error) {
 	goroutines.Wait()
 	p.removeSession(s)
 	s.exitErr = s.explainExit(exitDescription)
+	s.recordEnd()
 	close(s.ended)
 	s.activeSlotUsers.Wait()
 	for i := range s.slots {
@@ -110,6 +115,9 @@ func (p *pool) runProcess(number int, previousStart string) (*session, *Error) {
 	s.close(s.slotMemory, s.updateMemory)
 	return s, s.exitErr
 }
+
+// logPathPrefix precedes the path of a process's log, at the end of Error.What.
+const logPathPrefix = "; its log: "
 
 // explainExit returns why the process exited, with the end of its log.
 func (s *session) explainExit(exitDescription string) *Error {
@@ -136,7 +144,7 @@ func (s *session) explainExit(exitDescription string) *Error {
 		}
 	}
 	if s.log != nil && s.log.path != "" {
-		e.What += fmt.Sprintf("; its log: %s", s.log.path)
+		e.What += logPathPrefix + s.log.path
 	}
 	if e.Details == "" {
 		e.Details = output

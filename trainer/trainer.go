@@ -108,7 +108,7 @@ func Open[T vec.Float](ctx context.Context, c Config, r RunInfo) (*Pool[T], erro
 		c.Processes = r.Clients
 	}
 	p := &pool{config: c, run: r, floatBits: 8 * vec.Size[T](), done: make(chan struct{}), crashesByOp: map[string]int{}}
-	p.stateChanged = sync.NewCond(&p.mu)
+	p.stateChanged, p.phases = sync.NewCond(&p.mu), newScriptPhases(&c, &r)
 	p.isProcessSupervised = make([]bool, c.processCount())
 	if err := p.kept.open(&c); err != nil {
 		return nil, err
@@ -116,7 +116,7 @@ func Open[T vec.Float](ctx context.Context, c Config, r RunInfo) (*Pool[T], erro
 	if err := p.startProcesses(ctx); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
-	if c.ShowSteps != nil {
+	if c.ShowSteps != nil || r.IsPrepared {
 		p.goroutines.Go(p.watchSteps)
 	}
 	return &Pool[T]{p, p.description}, nil

@@ -51,6 +51,12 @@ func (t *serviceTimer) recordAnswer(s *slot) WaitMeter {
 	return m
 }
 
+// recordValidation notes that a script has validated since a time, while its next request was open.
+func (t *serviceTimer) recordValidation(since time.Time) {
+	t.evaluations.AddSince(since)
+	t.lastAnswerAt = time.Now()
+}
+
 // reportWait passes a request's wait to the context's meter, if there is one.
 func reportWait(ctx context.Context, forSlot, inProcess WaitMeter) {
 	if m, has := ctx.Value(waitMeterKey{}).(*WaitMeter); has {

@@ -159,7 +159,7 @@ func openAndServe[T vec.Float](ctx context.Context, cfg Config) error {
 		Data: cfg.Data, Logs: filepath.Join(cfg.Dir, "trainers"), Cluster: true, Hosted: cfg.Clients, Processes: cfg.Processes,
 		Devices: cfg.Rules.Devices, Wrap: cfg.Rules.Wrap, AgreeSchema: cfg.negotiateTableSchema, MinRows: cfg.Rules.Samples,
 		OtherData: cfg.Rules.OtherData, UsableColumns: cfg.Rules.Columns, PersonColumn: cfg.Rules.Person,
-		Warn: cfg.warn, ShowSteps: cfg.watch.recordSteps,
+		Warn: cfg.warn, ShowSteps: cfg.watch.recordSteps, ShowPhases: cfg.watch.recordPhases,
 	})
 	if errors.Is(err, errRunStopped) {
 		return nil

@@ -11,6 +11,7 @@ import (
 	"weir/internal/diagnose"
 	"weir/internal/finding"
 	"weir/internal/logline"
+	"weir/internal/phase"
 	"weir/problem"
 	"weir/problem/program"
 	"weir/protocol"
@@ -22,11 +23,14 @@ type trainerWatch struct {
 	startedAt time.Time
 	findings  finding.Inbox
 	steps     atomic.Pointer[problem.RoundSteps]
+	phases    atomic.Pointer[[]phase.Status]
 }
 
 func newTrainerWatch() *trainerWatch { return &trainerWatch{startedAt: time.Now()} }
 
 func (t *trainerWatch) recordSteps(steps problem.RoundSteps) { t.steps.Store(&steps) }
+
+func (t *trainerWatch) recordPhases(phases []phase.Status) { t.phases.Store(&phases) }
 
 // warn logs a warning. One that is a finding also reaches the run and the worker's supervisor.
 func (c *Config) warn(err error) {
@@ -111,6 +115,24 @@ func (s *findingSender) saveFinal() {
 	if err := record.WriteWorkerFindings(s.cfg.Dir, r); err != nil {
 		s.cfg.Log.Warn("the run's summary may lack this worker's last warnings", zap.Error(err))
 	}
+}
+
+// maxHeartbeatScripts keeps the heartbeat of a machine with many slots small.
+const maxHeartbeatScripts = 32
+
+// readPhases returns protocol.Hello.Scripts. The reason of a crash stays here if the trainer's errors do.
+func (s *findingSender) readPhases() []phase.Status {
+	stored := s.cfg.watch.phases.Load()
+	if stored == nil || s.cfg.Rules.Silent {
+		return nil
+	}
+	phases := slices.Clone((*stored)[:min(len(*stored), maxHeartbeatScripts)])
+	for i := range phases {
+		if s.cfg.Run.Privacy.Enabled() || i > 0 && phases[i].Reason == (*stored)[i-1].Reason {
+			phases[i].Reason = ""
+		}
+	}
+	return phases
 }
 
 // readSteps returns protocol.Delays.Steps. A site that withholds its trainer's errors withholds these too.

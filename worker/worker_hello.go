@@ -90,6 +90,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 	}
 	hello.Delays.RetriesAllRounds, hello.Delays.Steps = w.retriesAllRounds(), w.findings.readSteps()
 	hello.Findings = w.findings.buildRelay(w.leader.heartbeat.Term)
+	hello.Scripts = w.findings.readPhases()
 	hello.Delays.TrainingSeconds = w.pool.disk.excludeStall(hello.Delays.TrainingSeconds)
 	for _, id := range w.excludedClients {
 		if hello.Covers(id) {

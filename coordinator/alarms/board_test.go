@@ -183,3 +183,17 @@ func TestNoMachineIsBlamedWhenAllSlowDown(t *testing.T) {
 		}
 	}
 }
+
+func TestABusyScriptIsNotHung(t *testing.T) {
+	cfg := load(t, "clients: {count: 2}")
+	a := New(&cfg, zap.NewNop())
+	a.RecordRoundStart(1, 1, 0)
+	check := func(now time.Duration, isAdvancing bool) int {
+		a.CheckOpenRound(OpenRound{Client: 1, Worker: "w", Works: true, Last: time.Second, IsAdvancing: isAdvancing}, now)
+		return len(a.List())
+	}
+	validating, uploading, stalled := check(time.Hour, true), check(time.Hour+time.Second, false), check(2*time.Hour, false)
+	if validating+uploading > 0 || stalled != 1 {
+		t.Errorf("%d alarms while it validates, %d while it uploads, and %d when it has stalled", validating, uploading, stalled)
+	}
+}

@@ -21,6 +21,7 @@ import (
 type roundStats struct {
 	currentRoundSeq  uint64        // number of the newest round
 	assignedAt       time.Duration // lease-clock time at which that round was assigned
+	advancedAt       time.Duration // when the client's script last said that it is busy
 	completedRounds  uint32        // number of completed rounds
 	meanRoundSeconds float32       // exponential moving average of the round duration
 	maxRoundSeconds  float32       // maximum round duration, decaying towards the mean
@@ -149,6 +150,8 @@ type OpenRound struct {
 	Works   bool          // the client has downloaded its base model and is training
 	Last    time.Duration // duration of the client's last round according to the log; 0 if unknown
 	Waiting int           // updates that are already waiting in the open window
+	// IsAdvancing is that of the phase of a prepared script. The round is then not overdue, however long it has been open.
+	IsAdvancing bool
 
 	DiskError string           // why the worker cannot write its clients' states, or ""
 	Delays    *protocol.Delays // nil for a worker of a release that reports none
@@ -197,6 +200,9 @@ func (a *Board) CheckOpenRound(o OpenRound, now time.Duration) {
 	defer a.mu.Unlock()
 	r, key := &a.clientStatsLocked(o.Client).roundStats, alarmKey{web.HungClient, o.Client}
 	a.clients[o.Client].worker = o.Worker
+	if o.IsAdvancing {
+		r.advancedAt = now
+	}
 	limit, elapsed := r.overdueThreshold(o.Last, a.longestRound), now-r.assignedAt
 	if o.DiskError == "" {
 		a.clearAlarmLocked(alarmKey{web.WorkerDisk, o.Client})
@@ -204,7 +210,7 @@ func (a *Board) CheckOpenRound(o OpenRound, now time.Duration) {
 		a.setAlarmLocked(true, finding.New(finding.WorkerDisk, finding.Evidence{"worker": o.Worker}).Of(o.Client).Quoting(o.DiskError))
 	}
 	delete(a.blockingClients, o.Client)
-	if limit == 0 || elapsed < limit {
+	if limit == 0 || min(elapsed, now-r.advancedAt) < limit {
 		a.clearAlarmLocked(key)
 		return
 	}

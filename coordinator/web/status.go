@@ -5,6 +5,7 @@ import (
 
 	"weir/internal/finding"
 	"weir/internal/json"
+	"weir/internal/phase"
 	"weir/kind"
 	"weir/problem"
 	"weir/record"
@@ -44,6 +45,9 @@ type Status struct {
 	MainMetrics []string `json:"main_metrics,omitempty"`
 	// RoundSteps is how far the long rounds in progress have come; from the leader.
 	RoundSteps problem.RoundSteps `json:"round_steps,omitzero"`
+	// Scripts has the phases of prepared scripts, from the leader. Outlook says what they have ahead.
+	Scripts []phase.Status   `json:"scripts,omitempty"`
+	Outlook *replica.Outlook `json:"outlook,omitempty"`
 	// Findings has all that holds now: the warnings so far, Alarms, Wait, SlowWorkers, and a standstill.
 	Findings []finding.Finding `json:"findings,omitempty"`
 
@@ -207,6 +211,7 @@ type Report struct {
 
 	Findings   []finding.Finding  `json:"findings,omitempty"` // the passing ones of this node
 	RoundSteps problem.RoundSteps `json:"round_steps,omitzero"`
+	Scripts    []phase.Status     `json:"scripts,omitempty"`
 }
 
 // MergeLeaderReport merges the leader's report into s, including the run's progress if this node lags behind.
@@ -215,6 +220,7 @@ func (s *Status) MergeLeaderReport(r *Report) {
 		s.Version, s.Time, s.Done = r.Node.Version, max(s.Time, r.Time), max(s.Done, r.Done)
 	}
 	s.Waiting, s.Awaits, s.Workers, s.RoundSteps = r.Waiting, r.Awaits, r.Workers, r.RoundSteps
+	s.Scripts = r.Scripts
 	s.SetWait(r.Wait)
 	for _, w := range r.Workers {
 		for _, client := range w.Clients {

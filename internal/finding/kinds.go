@@ -92,6 +92,7 @@ const (
 	Restarting    Kind = "restarting"
 	SlowRound     Kind = "slow_round"
 	SlowRequest   Kind = "slow_request"
+	StalledScript Kind = "stalled_script"
 	NoHello       Kind = "no_hello"
 	NoPrepare     Kind = "no_prepare"
 	AwaitedEnding Kind = "awaited_ending"

@@ -24,6 +24,9 @@ const (
 	RatesDiffer Kind = "rates_differ"
 )
 
+// ScriptCrashed counts the restarts of a prepared script. It comes from the script's phases, when the run is fetched.
+const ScriptCrashed Kind = "script_crashed"
+
 // scriptRules has the findings about the result of a prepared script.
 var scriptRules = ruleGroup{rule{}, map[Kind]rule{
 	NoScriptEnded: {text: "no script has ended well, so the script's files[, which come from {hosts},] may be incomplete[: {quote}]"},
@@ -31,8 +34,9 @@ var scriptRules = ruleGroup{rule{}, map[Kind]rule{
 		"checkpoint[, which comes from {hosts},] may be only the best since a restart: the run's own is models/best.safetensors"},
 	DisturbedFolder: {text: "a script that has failed or has missed a validation shares its folder[ on {hosts}] with the delivered " +
 		"one, and may have overwritten its files: the run's own models are model.safetensors and models/best.safetensors"},
+	ScriptCrashed: {text: "the script of client {client} has crashed {count:time}[, at first because it {quote}]"},
 	SamplesDiffer: {
-		text: "the training data of client {client}[ on {hosts}] differs from that of client {reference}[ on {reference_host}], at " +
+		text: "the training data of client {client} differs from that of client {reference}, at " +
 			"{differing} of {samples} compared samples, so they may learn other labels, or each other's validation data. " + dataDifference,
 		isLocal: true,
 	},
@@ -41,6 +45,6 @@ var scriptRules = ruleGroup{rule{}, map[Kind]rule{
 		"batches from loader.steps"},
 	RatesDiffer: {text: "client {first} trains at the rate {first_rate:%.3g}, and client {second} at {second_rate:%.3g}: their scheduler " +
 		"judges a value that is each machine's own, such as the training loss. Give it the validation loss"},
-	MetricsDiffer: {text: "the machines' validation data may differ: for version {version}, {name} is {value:%.4g} for client {client}" +
-		"[ on {hosts}], but {reference_value:%.4g} for client {reference}[ on {reference_host}]. " + dataDifference},
+	MetricsDiffer: {text: "the machines' validation data may differ: for version {version}, {name} is {value:%.4g} for client {client}, " +
+		"but {reference_value:%.4g} for client {reference}. " + dataDifference},
 }}

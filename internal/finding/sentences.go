@@ -269,6 +269,8 @@ var rules = joinRules(
 			"trainer hanging? Set problem.timeout to limit rounds"},
 		SlowRequest: {text: "[{worker}: ]{request} has not finished after {duration}: if {who} is hanging, set {key} to terminate " +
 			"it; its log then shows where"},
+		StalledScript: {text: "the script of client {client} has taken no step for {duration}: if it hangs, kill its process, and " +
+			"weir starts it again"},
 		NoHello: {text: "[{worker}: ]the trainer has run for {duration}, and has not yet called weir.serve or weir.join: weir " +
 			"keeps waiting, unless problem.timeout sets a limit"},
 		NoPrepare: {text: "[{worker}: ]the script has run for {duration} without a call of weir.prepare, and may still be loading. {advice}"},

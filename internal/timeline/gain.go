@@ -20,12 +20,7 @@ type Forecast struct {
 
 // record adds the plan of a round, in which the machines take the given steps.
 func (f *Forecast) record(r Request, machines []machine, steps []int, span uint64) {
-	var training, cost float64
-	for _, m := range machines {
-		if steps[m.index] > 0 {
-			training, cost = max(training, float64(float64(steps[m.index])*m.step)), max(cost, m.overhead)
-		}
-	}
+	training, cost := measurePlan(machines, steps)
 	f.Rounds, f.Steps, f.Time = f.Rounds+1, f.Steps+float64(span), f.Time+training+cost
 	f.DoubledTime += (training + cost) / r.estimateGainOfDoubling(machines)
 	if f.Rounds > settlingRounds {
@@ -34,6 +29,16 @@ func (f *Forecast) record(r Request, machines []machine, steps []int, span uint6
 		f.MaxSteps += float64(training*best.findPace(machines, training)) / r.StepFactor
 		f.Training, f.Cost = f.Training+training, f.Cost+cost
 	}
+}
+
+// measurePlan returns the times of a round's steps and of its own cost, in steps of the fastest machine.
+func measurePlan(machines []machine, steps []int) (training, cost float64) {
+	for _, m := range machines {
+		if steps[m.index] > 0 {
+			training, cost = max(training, float64(float64(steps[m.index])*m.step)), max(cost, m.overhead)
+		}
+	}
+	return training, cost
 }
 
 // EstimateSpeedUp returns how many times sooner than the fastest machine alone the rounds end, and the same for twice as many

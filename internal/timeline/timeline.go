@@ -39,6 +39,7 @@ type Planner struct {
 	Clients        []Client
 	Boundaries     []Boundary // the newest ones
 	Forecast       Forecast
+	Speed          Speed
 	JudgedRate     JudgedRate // the first that was reported for the newest boundary
 }
 
@@ -182,6 +183,9 @@ func (p *Planner) Plan(r Request) (end uint64, steps []int) {
 	fastest = countFastestSteps(r, span, r.findPace(machines, float64(fastest)))
 	for _, m := range machines {
 		steps[m.index] = m.countSteps(fastest, r.MeasuresGain)
+	}
+	if r.End == r.Position {
+		p.Speed.record(machines, steps, span, p.Clients[r.Clients[machines[0].index]].Step)
 	}
 	if r.End == r.Position && len(machines) > 1 {
 		p.Forecast.record(r, machines, steps, span)

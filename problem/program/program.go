@@ -140,7 +140,7 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 	trainerConfig := trainer.Config{
 		Command: c.Command, Dir: string(c.Folder), Processes: c.Processes, Threads: c.Threads, Devices: c.Devices,
 		Timeout: time.Duration(c.Timeout), Retries: c.Retries, BacksOff: r.Cluster && c.Retries > 0,
-		Logs: r.Logs, Print: r.Print, Warn: r.Warn, ShowSteps: r.ShowSteps,
+		Logs: r.Logs, Print: r.Print, PrintsErrors: r.PrintsErrors, Warn: r.Warn, ShowSteps: r.ShowSteps, ShowPhases: r.ShowPhases,
 		Isolate: c.Isolate && len(r.Attached) == 0, Hosted: r.Hosted, Env: append(trainerEnv(), r.Env...),
 		ExitTimeout:         time.Duration(c.ExitTimeout),
 		HonoursThreadLimits: c.Threads == 0 && semantics.Has(r.Rules.Number(), semantics.ExportedThreadLimits),

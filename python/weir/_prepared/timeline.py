@@ -261,6 +261,7 @@ class Timeline:
                 self._decline_round(judged)
         is_complete = not (self._validations.has_missed or self._has_lost_variables)
         self._site.record_end(is_complete=is_complete)
+        self._site.connection.send_phase("saving")
         self._site.turn.acquire()
 
     # What ExitHandler and Kept need.
@@ -444,6 +445,7 @@ class Timeline:
         self._load_version()
         self._phase, self._schedulers.is_validating = _Phase.VALIDATING, True
         self._validated_weights = sample_weights(self._requests.module)
+        self._site.connection.send_phase("validating")
         waited = self._site.turn.acquire()
         is_real = self._site.welcome["kind"] == "cluster"  # simulated sites have a folder each
         self._validations.begin(self._request and self._request.version, waited * is_real)
@@ -457,6 +459,7 @@ class Timeline:
         if (rate := self._schedulers.read_judged_rate()) and not self._validations.has_missed:
             self._judged_rate = {"judged_rate": rate, "judged_position": self.position}
         self._site.turn.release()
+        self._site.connection.send_phase("training")
         if not is_last and self.position < self.boundaries.steps:
             self._requests.save_validation()  # an ending is not saved: a new process repeats it
         if self._request is not None and not self._request.is_round:

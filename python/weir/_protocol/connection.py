@@ -161,6 +161,11 @@ class Connection:
         if self._takes_notices and (findings := take_findings()):
             self._send(op="notice", findings=findings)
 
+    def send_phase(self, phase: str) -> None:
+        """Tells weir what a prepared script begins to do: training, validating or saving."""
+        if self._takes_notices:
+            self._send(op="notice", phase=phase)
+
     def send_evaluation(self, slot: int, metrics: Metrics) -> None:
         """Answers `evaluate`.
 

@@ -1,0 +1,33 @@
+package timeline
+
+import "weir/problem"
+
+// speedDecay is the weight that the earlier rounds keep in a Speed. The gain changes during a run, and machines come and go.
+const speedDecay = 0.7
+
+// Speed is how fast the newest rounds advance on the timeline, without validations.
+type Speed struct{ Nanos, Steps float64 }
+
+// record adds the plan of a round. stepNanos is the fastest machine's time for a step.
+func (s *Speed) record(machines []machine, steps []int, span uint64, stepNanos float64) {
+	training, cost := measurePlan(machines, steps)
+	s.Nanos = float64(speedDecay*s.Nanos) + float64((training+cost)*stepNanos)
+	s.Steps = float64(speedDecay*s.Steps) + float64(span)
+}
+
+// FindStepSeconds returns the time for one step of the timeline, or 0 before a round was planned.
+func (s Speed) FindStepSeconds() float64 { return s.Nanos / 1e9 / max(1, s.Steps) }
+
+// CountBoundaries returns how many boundaries follow a position. Of several intervals, only the shortest counts.
+func CountBoundaries(t problem.Timeline, position uint64) uint64 {
+	if position >= t.Steps {
+		return 0
+	}
+	shortest := t.Steps
+	for _, interval := range append([]uint64{t.Epoch, t.InEpoch}, t.Intervals...) {
+		if interval > 0 {
+			shortest = min(shortest, interval)
+		}
+	}
+	return (t.Steps-1)/shortest - position/shortest + 1
+}
