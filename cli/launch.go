@@ -275,6 +275,7 @@ func packLaunchedRun(file string, cfg config.Config, s launch.Spec) (launch.Proj
 func describeLaunchedRun(term console.Terminal, cfg config.Config) {
 	printWarnings(term, cfg)
 	progress := display.NewProgress(term.Err, cfg, false)
+	progress.ShowsScript = cfg.Problem.IsPrepared()
 	progress.PrintMethods(cfg)
 	progress.PrintChoices(cfg.DescribeRun().Choices)
 }

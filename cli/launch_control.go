@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"weir/cli/console"
+	"weir/cli/internal/display"
 	"weir/cli/internal/launch"
 	"weir/cli/internal/runfolder"
 	"weir/config"
@@ -221,7 +222,7 @@ func collectFetched(term console.Terminal, l *launch.Launch, out string, stage l
 		fmt.Fprintf(term.Err, "weir: warning: %s missed the end of the run, so clients/ has the states of the last rounds there\n",
 			words.ShortList(late))
 	}
-	collect := &nodesCollectCmd{Dir: out, shown: l.ShownFindings()}
+	collect := &nodesCollectCmd{Dir: out, shown: l.ShownFindings(), omitsMethods: l.HasClientPerSlot()}
 	collect.amend = func(incoming string) error { return settleDelivery(l, incoming, out, stage) }
 	return cmp.Or(err, copyCodeRecord(l.Dir, incoming), collect.collect(term))
 }
@@ -314,12 +315,17 @@ func hasEnded(s record.Summary) bool { return ending.Reason(s.StoppedBy).IsFinal
 type launchWaitCmd struct {
 	launchFetchCmd
 	Client *uint32 `placeholder:"N" help:"Also show what the script of this client prints (default: none, or after weir run the first)."`
+
+	commandStart time.Time // of weir run
 }
 
 // Run waits for the end of a run or a sweep, and fetches its results.
 func (c *launchWaitCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
-		stopFollowing := func() {}
+		stopFollowing, style := func() {}, launch.ProgressStyle{Format: formatLaunchProgress}
+		if l.CommandStart = c.commandStart; l.HasClientPerSlot() {
+			style.Footer, term = display.NewFooter(term)
+		}
 		if c.Client == nil && l.HasClientPerSlot() && !l.IsPrivate {
 			c.Client = &slices.Collect(l.Plan.Workers[0].Clients.All())[0]
 		}
@@ -329,7 +335,7 @@ func (c *launchWaitCmd) Run(ctx context.Context, term console.Terminal) error {
 				return err
 			}
 		}
-		outcome := l.Wait(ctx, term, b, formatLaunchProgress)
+		outcome := l.Wait(ctx, term, b, style)
 		stopFollowing()
 		return c.reportOutcome(ctx, term, l, b, outcome)
 	})

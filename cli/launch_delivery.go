@@ -4,6 +4,7 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"weir/cli/console"
 	"weir/cli/internal/delivery"
@@ -32,7 +33,7 @@ func addDoubt(l *record.Loaded, s delivery.Script) (*record.Loaded, error) {
 
 // settleDelivery completes the run in incoming with what weir says of a prepared script's result, before that moves into out.
 func settleDelivery(l *launch.Launch, incoming, out string, stage launch.Stage) error {
-	if err := errors.Join(record.AmendFindings(incoming, l.NameHosts), launch.SettleOutput(incoming, out)); err != nil {
+	if err := errors.Join(settleMachines(l, incoming), launch.SettleOutput(incoming, out)); err != nil {
 		return err
 	}
 	script, isDecided := delivery.Read(incoming)
@@ -45,6 +46,15 @@ func settleDelivery(l *launch.Launch, incoming, out string, stage launch.Stage) 
 		return nil
 	}
 	return errors.Join(script.Write(incoming), record.AddLateFindings(incoming, []finding.Finding{script.Check()}))
+}
+
+// settleMachines gives a fetched run the crashes of its scripts, and the names of its machines.
+func settleMachines(l *launch.Launch, dir string) error {
+	if !l.HasClientPerSlot() {
+		return nil
+	}
+	m := l.DescribeMachines(record.ReadHosts(dir).Scripts, time.Now())
+	return errors.Join(m.Write(dir), record.AddLateFindings(dir, m.ListCrashes()), record.AmendFindings(dir, m.Names.ReplaceInFinding))
 }
 
 // checkDeliveredStatus returns an error if a fetched run has ended without the result of its prepared script.
@@ -68,6 +78,24 @@ func (c *stepScriptsCmd) Run(term console.Terminal) error {
 		}
 	}
 	return printJSONLine(term, scripts)
+}
+
+type stepPhasesCmd struct {
+	Worker  string `arg:""`
+	Private bool
+}
+
+// Run prints what a worker's scripts have done in this folder of a launch.
+func (c *stepPhasesCmd) Run(term console.Terminal) error {
+	histories := launch.ReadPhases(".", c.Worker)
+	for _, h := range histories {
+		for i := range h.Crashes {
+			if c.Private { // an error may quote data
+				h.Crashes[i].Reason = "failed: see its log on its machine"
+			}
+		}
+	}
+	return printJSONLine(term, histories)
 }
 
 type stepScriptFilesCmd struct {

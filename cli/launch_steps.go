@@ -34,6 +34,7 @@ type launchStepCmd struct {
 	Build    stepBuildCmd    `cmd:""`
 
 	Scripts     stepScriptsCmd     `cmd:""`
+	Phases      stepPhasesCmd      `cmd:""`
 	ScriptFiles stepScriptFilesCmd `cmd:""`
 	Written     stepWrittenCmd     `cmd:""`
 	Link        stepLinkCmd        `cmd:""`

@@ -38,6 +38,8 @@ type nodesCollectCmd struct {
 	shown *finding.Shown // those that need no repeating; may be nil
 	// amend completes the assembled run before it moves into Dir; it may be nil.
 	amend func(incoming string) error
+	// omitsMethods leaves out the policy and the choices, which the start has printed.
+	omitsMethods bool
 }
 
 // Run makes a run folder of the files that scripts/cluster has fetched.
@@ -79,7 +81,9 @@ func (c *nodesCollectCmd) collect(term console.Terminal) error {
 	if loaded, err = local.WriteReport(c.Dir); err != nil {
 		return err
 	}
-	printRecordedDescription(term.Err, &loaded.Summary)
+	if !c.omitsMethods {
+		printRecordedDescription(term.Err, &loaded.Summary)
+	}
 	for _, warning := range runfolder.ListNewWarnings(&loaded.Summary, cmp.Or(c.shown, new(finding.Shown))) {
 		fmt.Fprintln(term.Err, warning)
 	}

@@ -73,7 +73,8 @@ func (c *runCmd) Run(ctx context.Context, term console.Terminal) error {
 	}
 	defer os.RemoveAll(scratch) //nolint:errcheck // in the system's temporary folder
 	if isSimulated {
-		return simulatedRun{c, term, scratch}.run(ctx)
+		gpus := listGPUs(ctx)
+		return explainLackOfMemory(simulatedRun{c, term, scratch, gpus}.run(ctx), len(c.Simulate), len(gpus))
 	}
 	return hostedRun{c, term, scratch}.run(ctx)
 }
@@ -95,6 +96,7 @@ type runSections struct {
 	count        int
 	clients      map[string]any // that section, without count
 	isCompressed bool
+	devices      []string
 }
 
 // writeConfig writes the run's config into dir, and returns its path.
@@ -104,11 +106,12 @@ func (c *runCmd) writeConfig(dir string, s runSections) (string, error) {
 		return "", err
 	}
 	s.clients["count"] = s.count
-	sections := map[string]any{
-		"name":    c.nameScript(),
-		"problem": map[string]any{"kind": "program", "command": c.Command, "folder": folder, "prepared": true, "exit_timeout": "0s"},
-		"clients": s.clients,
+	script := map[string]any{"kind": "program", "command": c.Command, "folder": folder, "prepared": true, "exit_timeout": "0s"}
+	if s.devices != nil {
+		script["devices"] = s.devices
+		script["threads"] = 1 // as without devices
 	}
+	sections := map[string]any{"name": c.nameScript(), "problem": script, "clients": s.clients}
 	if s.count > 1 { // one machine ends with the weights of the script alone; shared-data.yaml explains these methods
 		sections["aggregate"] = map[string]any{"kind": "fedavg", "memory": "none", "weights": "steps"}
 		sections["outer"] = map[string]any{"kind": "gain"}

@@ -52,7 +52,7 @@ func (r hostedRun) run(ctx context.Context) error {
 	wait := l.FormatCommand("wait") + " --out " + display.ShellQuote(out)
 	fmt.Fprintf(r.term.Err, "%s is started. From another terminal, in this folder:\n  pause          %s\n  resume         %s && %s\n"+
 		"  add a machine  %s --add HOST\n", l.Name, l.FormatCommand("pause"), l.FormatCommand("start"), wait, l.FormatCommand("scale"))
-	err = (&launchWaitCmd{launchFetchCmd: launchFetchCmd{arg, out}}).Run(ctx, r.term)
+	err = (&launchWaitCmd{launchFetchCmd: launchFetchCmd{arg, out}, commandStart: began}).Run(ctx, r.term)
 	if ctx.Err() != nil {
 		fmt.Fprintf(r.term.Err, "weir: the run continues on its machines: %s follows it again, and %s ends it\n", wait, l.FormatCommand("stop"))
 	}

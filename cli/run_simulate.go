@@ -24,6 +24,7 @@ import (
 	"weir/problem"
 	"weir/record"
 	"weir/simulate"
+	"weir/trainer"
 )
 
 // measuredVersions are enough to time a script's step: the first round has a few steps, and the second several. Each round
@@ -35,6 +36,7 @@ type simulatedRun struct {
 	*runCmd
 	term    console.Terminal
 	scratch string
+	gpus    []string
 }
 
 func (r simulatedRun) run(ctx context.Context) error {
@@ -90,7 +92,7 @@ func (r simulatedRun) describeMachines(times []float64, step time.Duration) runS
 		link["up"], link["down"] = r.Bandwidth, r.Bandwidth
 	}
 	clients["link"] = link
-	return runSections{count: len(times), clients: clients}
+	return runSections{count: len(times), clients: clients, devices: rotateGPUs(r.gpus, len(times))}
 }
 
 // chargeRoundCost gives the simulated links the time of a round's own work, as their latency, and says what they assume.
@@ -200,6 +202,7 @@ func (r simulatedRun) tryFirstRounds(ctx context.Context, sections runSections, 
 		}
 		trying, interrupt := context.WithCancel(ctx)
 		defer interrupt()
+		opt.Machine.Env = []string{trainer.TrialVariable}
 		opt.Progress = func(at simulate.Progress) {
 			if at.Row.Version >= measuredVersions {
 				interrupt()

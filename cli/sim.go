@@ -67,6 +67,7 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 	j.DataFlag, j.CallerCode = c.formatDataFlag(), c.Code
 	printWarnings(term, j.Config)
 	p := display.NewProgress(term.Err, j.Config, c.Quiet)
+	p.ShowsScript = c.showsOneScript
 	p.PrintMethods(j.Config)
 	defer func() { j.FlowerServer.Close() }()
 	live := newLiveReportPage(j.Record, p)

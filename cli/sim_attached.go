@@ -22,6 +22,7 @@ func (c *simCmd) hasAttachedTrainer() bool {
 func (c *simCmd) describeMachine(p *display.Progress) problem.Machine {
 	m := problem.Machine{Data: c.Data, Attached: c.Attach, Print: p.PrintLine, ShowSteps: p.ShowSteps}
 	if c.showsOneScript {
+		m.PrintsErrors = true
 		m.Print = func(line string) {
 			if own, isOwn := strings.CutPrefix(line, "[client 0] "); isOwn || !strings.HasPrefix(line, "[client ") {
 				p.PrintLine(own)

@@ -12,7 +12,7 @@ import (
 func singleRunPage(l loadedRun, c Comparison) page {
 	s, order := l.Summary, newPageOrder(l, c)
 	kind := map[string]string{"sim": "simulated run", "cluster": "run on a cluster"}[s.Kind]
-	return page{
+	p := page{
 		Kicker:   fmt.Sprintf("weir · %s · %s · seed %d", kind, plural(uint64(s.Clients), "client"), s.Seed),
 		Title:    s.Name,
 		Alert:    l.statusAlert(),
@@ -21,6 +21,10 @@ func singleRunPage(l loadedRun, c Comparison) page {
 		Sections: order.listSections(),
 		Source:   l.Dir, HasNavigation: true,
 	}
+	if script, isPossible := newScriptPage(l); isPossible {
+		return script.adapt(p)
+	}
+	return p
 }
 
 // pageOrder decides what comes first on the page of a run.

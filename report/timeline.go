@@ -33,9 +33,9 @@ func timelineSection(l loadedRun) section {
 	path := criticalPath(l, end)
 	clients := pickTimelineClients(clientsBySpeed(updatesAssignedBy(end, l.Updates)), path)
 	t := chart.Timeline{Label: "client timeline", X: chart.Axis{Label: l.NameClock(), Unit: chart.Seconds}, End: end}
-	lanes := map[int]int{}
+	lanes, names := map[int]int{}, record.ReadHosts(l.Dir).Names
 	for i, w := range clients {
-		t.Lanes = append(t.Lanes, w.timelineLane())
+		t.Lanes = append(t.Lanes, w.timelineLane(names.NameClient(w.client)))
 		lanes[w.client] = i
 	}
 	for _, r := range path {
@@ -173,8 +173,8 @@ func updatesAssignedBy(end float64, updates []record.UpdateRow) []record.UpdateR
 	return slices.DeleteFunc(slices.Clone(updates), func(u record.UpdateRow) bool { return u.Assigned > end })
 }
 
-func (w clientActivity) timelineLane() chart.Lane {
-	lane := chart.Lane{Name: fmt.Sprintf("client %d", w.client)}
+func (w clientActivity) timelineLane(name string) chart.Lane {
+	lane := chart.Lane{Name: name}
 	for _, u := range w.updates {
 		began := u.Started + u.ProcessSeconds + u.EvaluationSeconds
 		lane.Wait = append(lane.Wait, chart.Span{From: u.Assigned, To: began}, chart.Span{From: u.Finished, To: u.Arrived})
@@ -183,6 +183,6 @@ func (w clientActivity) timelineLane() chart.Lane {
 			lane.Cross = append(lane.Cross, u.Arrived)
 		}
 	}
-	lane.Note = fmt.Sprintf("client %d: %s per round, %s shown", w.client, chart.Time(w.meanCycleSeconds), plural(uint64(len(w.updates)), "update"))
+	lane.Note = fmt.Sprintf("%s: %s per round, %s shown", name, chart.Time(w.meanCycleSeconds), plural(uint64(len(w.updates)), "update"))
 	return lane
 }

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ast
 import inspect
+import itertools
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -38,13 +39,16 @@ def parse_module(name: str) -> list[ast.stmt]:
 
 
 def find_definition(module: str, name: str) -> Definition | str:
-    """Returns the definition of a name, following imports. For an alias, returns its target."""
-    for node in parse_module(module):
+    """Returns the definition of a name, following imports. An alias or a value has a text."""
+    for node, following in itertools.pairwise([*parse_module(module), ast.Pass()]):
         match node:
             case ast.ClassDef() | ast.FunctionDef() if node.name == name:
                 return node
             case ast.Assign(targets=[ast.Name(id=alias)], value=ast.Name(id=to)) if alias == name:
-                return to
+                return f"Another name for `{to}`."
+            case ast.AnnAssign(target=ast.Name(id=value)) if value == name:
+                assert isinstance(following, ast.Expr), f"{name} needs a docstring"
+                return str(ast.literal_eval(following.value)).strip()
             case ast.ImportFrom(module=str(source)):
                 for imported in node.names:
                     if (imported.asname or imported.name) == name:
@@ -181,7 +185,7 @@ def render() -> str:
     for name, node in definitions:
         paragraphs.append(f"## {name}")
         if isinstance(node, str):
-            paragraphs.append(f"Another name for `{node}`.")
+            paragraphs.append(node)
         elif isinstance(node, ast.ClassDef):
             paragraphs += describe_class(name, node)
         else:

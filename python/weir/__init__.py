@@ -15,7 +15,7 @@ import sys as _sys
 import typing as _typing
 
 from weir import _moved
-from weir._prepared.startup import seed_script as _seed_script
+from weir._prepared import startup as _startup
 from weir.cycle import Cycle
 from weir.joined import Joined, join
 from weir.partition import split
@@ -32,6 +32,12 @@ __version__ = "0.9.0.dev0"
 TrainResult = Report
 """The result of one round of local training: an alias of `Report`."""
 
+is_main_machine: bool = _startup.is_main_machine()
+"""Whether this script should do what must happen once, such as opening an experiment tracker.
+
+It is true for a script that runs alone, and on the first machine of `weir run`.
+"""
+
 __all__ = [
     "Client",
     "Clients",
@@ -46,6 +52,7 @@ __all__ = [
     "Trainer",
     "Updates",
     "batches",
+    "is_main_machine",
     "join",
     "prepare",
     "read",
@@ -55,7 +62,8 @@ __all__ = [
     "train_private",
 ]
 
-_seed_script()
+_startup.mark_import()
+_startup.seed_script()
 _sys.meta_path.append(_moved.MovedModules())
 if not _typing.TYPE_CHECKING:  # a type checker would accept every misspelt name
     __getattr__ = _moved.import_attribute

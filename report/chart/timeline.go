@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"html"
 	"html/template"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -30,6 +32,8 @@ type Lane struct {
 	Work  []Span    // computation, drawn as thick bars
 	Wait  []Span    // transfers, drawn as thin bars
 	Cross []float64 // times of updates that were not admitted, drawn as crosses
+	// Colored has further thick bars, by colour.
+	Colored map[int][]Span
 }
 
 // Span is a time interval.
@@ -69,6 +73,9 @@ func (t Timeline) SVG() template.HTML {
 		c.printf(`<g><title>%s</title>`, html.EscapeString(lane.Note))
 		c.drawSpans("wait c1", lane.Wait, x, middle, transferBarHeight)
 		c.drawSpans("work c0", lane.Work, x, middle, computeBarHeight)
+		for _, color := range slices.Sorted(maps.Keys(lane.Colored)) {
+			c.drawSpans("work "+CSSClass(color), lane.Colored[color], x, middle, computeBarHeight)
+		}
 		c.printf(`</g>`)
 	}
 	c.drawCriticalPath(t.Path, x)

@@ -50,7 +50,7 @@ func Run(dir string, seed uint64, run Runner) (Outcome, error) {
 		return o, err
 	}
 	began := time.Now()
-	env := []string{fmt.Sprint("WEIR_SHARED_SEED=", seed), "PYTHONHASHSEED=0", "PYTHONUNBUFFERED=1"}
+	env := []string{fmt.Sprint("WEIR_SHARED_SEED=", seed), "PYTHONHASHSEED=0", "PYTHONUNBUFFERED=1", trainer.TrialVariable}
 	text, written, err := run(env, "WEIR_ALONE_FILE", output)
 	o.TotalSeconds = time.Since(began).Seconds()
 	var result struct {

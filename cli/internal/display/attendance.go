@@ -41,7 +41,7 @@ func (a *Attendance) TakeNotices(s *web.Status, now time.Time) (notices []string
 		isNew := known.process == "" && !w.Gone
 		notice := known.recordStatus(w, s, now)
 		if a.NameMachine != nil && (notice != "" || isNew && a.hasSeenTraining) {
-			notice = describeMachine(a.NameMachine(w.ID), w, s.Version)
+			notice = describeMachine(a.NameMachine(w.ID), w, s.Steps)
 		}
 		if notice != "" {
 			notices = append(notices, ReplaceUnprintable(notice))
@@ -52,11 +52,11 @@ func (a *Attendance) TakeNotices(s *web.Status, now time.Time) (notices []string
 	return notices
 }
 
-func describeMachine(name string, w web.WorkerStatus, version uint64) string {
+func describeMachine(name string, w web.WorkerStatus, step uint64) string {
 	if w.Gone {
-		return fmt.Sprintf("%s (%s) is absent at version %d: the other machines take over its steps", name, w.ID, version)
+		return fmt.Sprintf("%s is absent at step %d: the other machines take over its steps", name, step)
 	}
-	return fmt.Sprintf("%s (%s) has joined the run at version %d", name, w.ID, version)
+	return fmt.Sprintf("%s has joined the run at step %d", name, step)
 }
 
 func hostsAllClients(s *web.Status) bool {

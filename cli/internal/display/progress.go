@@ -32,9 +32,11 @@ var ProgressLineInterval = 3 * time.Second
 // Progress displays the progress of a run. On a terminal it redraws one line; elsewhere it
 // prints a line every few seconds.
 type Progress struct {
-	out         io.Writer // nil disables the progress display
-	errOut      io.Writer // receives the messages that are shown even with --quiet
-	runName     string
+	out     io.Writer // nil disables the progress display
+	errOut  io.Writer // receives the messages that are shown even with --quiet
+	runName string
+	// ShowsScript speaks in the terms of a prepared script, whose user has chosen no methods.
+	ShowsScript bool
 	isUnlimited bool // no stop condition says how much of the run is done
 
 	mu                  sync.Mutex        // guards the fields below, since trainers report their steps beside the run
@@ -71,7 +73,17 @@ func (p *Progress) ShowVersion(at simulate.Progress) {
 	p.newest = at
 	steps := p.roundSteps
 	p.mu.Unlock()
-	p.Update(at.Done, func() string { return formatSimProgress(at, steps) })
+	p.showSimulation(at, steps)
+}
+
+func (p *Progress) showSimulation(at simulate.Progress, steps problem.RoundSteps) {
+	if !p.ShowsScript {
+		p.Update(at.Done, func() string { return formatSimProgress(at, steps) })
+		return
+	}
+	p.show(at.Done, func(_, left string) string {
+		return formatSimulatedScript(at, strings.TrimRight("  "+left, " "))
+	})
 }
 
 // ShowSteps is the problem.Machine.ShowSteps of a simulated run.
@@ -80,7 +92,7 @@ func (p *Progress) ShowSteps(steps problem.RoundSteps) {
 	p.roundSteps = steps
 	at := p.newest
 	p.mu.Unlock()
-	p.Update(at.Done, func() string { return formatSimProgress(at, steps) })
+	p.showSimulation(at, steps)
 }
 
 // TrackSimulations returns a callback that shows the combined progress of several simulations.
@@ -101,6 +113,11 @@ func (p *Progress) TrackSimulations(weight func(measure.Candidate) float64) func
 
 // Update shows the finished fraction of the run and a text, rate-limited, unless progress is off.
 func (p *Progress) Update(done float64, text func() string) {
+	p.show(done, func(share, left string) string { return share + left + text() })
+}
+
+// show is Update for a line that places the finished share and the remaining time itself. Either may be empty.
+func (p *Progress) show(done float64, format func(share, left string) string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.startTime.IsZero() {
@@ -122,11 +139,11 @@ func (p *Progress) Update(done float64, text func() string) {
 			rest := time.Duration((1 - done) / (done - p.fractionDoneAtStart) * float64(spent))
 			left = fmt.Sprintf("%v left  ", rest.Round(time.Second))
 		}
-		redrawLine(p.out, width, share+left+text())
+		redrawLine(p.out, width, format(share, left))
 	case width == 0 && since >= max(ProgressLineInterval, min(p.lastPrintTime.Sub(p.startTime)/20, time.Minute)):
 		// The interval grows with the age of the run, so that the logs of long runs stay short.
 		p.lastPrintTime = time.Now()
-		fmt.Fprintf(p.out, "%s: %s%s\n", p.runName, share, text())
+		fmt.Fprintf(p.out, "%s: %s\n", p.runName, format(share, ""))
 	}
 }
 
@@ -146,6 +163,9 @@ func (p *Progress) PrintLine(line string) {
 
 // PrintChoices prints the settings that weir has chosen, with their reasons, unless progress is off.
 func (p *Progress) PrintChoices(choices []kind.ResolvedSetting) {
+	if p.ShowsScript { // the report has them
+		return
+	}
 	for _, line := range kind.ExplainSettings(choices) {
 		p.PrintLine("chosen: " + ReplaceUnprintable(line))
 	}
@@ -153,7 +173,10 @@ func (p *Progress) PrintChoices(choices []kind.ResolvedSetting) {
 
 // PrintMethods prints the run's policy and its other methods, unless progress is off.
 func (p *Progress) PrintMethods(cfg config.Config) {
-	if p.out != nil {
+	switch {
+	case p.ShowsScript && cfg.RaisesRate():
+		p.PrintLine("chosen: the learning rate raised within each step, by up to the measured gain (--set outer.raise_rate=false keeps it)")
+	case p.out != nil && !p.ShowsScript:
 		fmt.Fprintf(p.out, "policy: %s\n", ReplaceUnprintable(cfg.DescribeRun().FormatMethods()))
 	}
 	if p.out != nil && !cfg.Privacy.AllowsEvaluation() {
@@ -222,9 +245,7 @@ func formatSteps(s replica.Spending, open problem.RoundSteps) (text string) {
 	if s.Budget > 0 {
 		text = fmt.Sprintf("  step %d/%d", s.Steps, s.Budget)
 	}
-	if s.Gain != nil {
-		text += fmt.Sprintf("  estimated gain %.1f (%.1f on twice the machines)", s.Gain.SpeedUp, s.Gain.DoubledSpeedUp)
-	}
+	text += formatGain(s)
 	if open.Planned > 0 {
 		text += fmt.Sprintf("  in rounds %d/%d steps", open.Done, open.Planned)
 	}

@@ -181,7 +181,7 @@ func (l *Launch) withNamedLock(ctx context.Context, term console.Terminal, name 
 func (l *Launch) reloadFolder() error {
 	current, err := Open(l.Dir)
 	if err == nil {
-		current.shown = l.shown
+		current.shown, current.CommandStart = l.shown, l.CommandStart
 		*l = *current
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
 
 	"weir/cli/console"
 	"weir/cli/internal/builtin"
@@ -115,6 +116,9 @@ type Launch struct {
 	IsUploaded bool `json:",omitzero"`
 	// RecordsExits is false up to release 0.8.0, whose workers do not note how a prepared script has exited.
 	RecordsExits bool `json:",omitzero"`
+
+	// CommandStart is when the command that has made the launch began, if it is this one.
+	CommandStart time.Time `json:"-"`
 
 	shown *finding.Shown
 }

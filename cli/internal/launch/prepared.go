@@ -4,10 +4,8 @@ import (
 	"context"
 	"io"
 	"slices"
-	"strings"
 
 	"weir/config"
-	"weir/internal/finding"
 )
 
 // The clients of a script that calls weir.prepare have no data of their own. So each slot of a machine is one client,
@@ -64,25 +62,4 @@ type ScriptBackend interface {
 	// RunAlone runs a script without weir, on a worker's machine and in a fresh copy of the project. It returns the
 	// script's result file, and the sizes of the files that it has written.
 	RunAlone(ctx context.Context, worker string, c AloneCommand, output io.Writer) (result []byte, written map[string]int64, err error)
-}
-
-// NameHosts returns a finding about clients that see different data with the names of their machines, which the run does not know.
-func (l *Launch) NameHosts(f finding.Finding) finding.Finding {
-	if f.Kind != finding.SamplesDiffer && f.Kind != finding.MetricsDiffer || !l.HasClientPerSlot() {
-		return f
-	}
-	machines := slices.Concat(l.Machines, l.AddedMachines)
-	nameHosts := func(clients ...uint32) string {
-		var names []string
-		for i, m := range machines {
-			isHosted := func(c uint32) bool { return int(c) >= CountSlots(machines[:i]) && int(c) < CountSlots(machines[:i+1]) }
-			if slices.ContainsFunc(clients, isHosted) {
-				names = append(names, m.Destination)
-			}
-		}
-		return strings.Join(names, ", ")
-	}
-	reference, _ := f.Evidence["reference"].(float64)
-	f.Text = ""
-	return f.With(finding.Evidence{"hosts": nameHosts(f.Subject.Clients...), "reference_host": nameHosts(uint32(reference))}).WithText()
 }

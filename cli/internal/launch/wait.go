@@ -106,7 +106,7 @@ func (r *logReader) printNews(ctx context.Context, out io.Writer, s *web.Status)
 type statusPrinter struct {
 	out        io.Writer
 	name       string
-	nameHosts  func(finding.Finding) finding.Finding // may be nil
+	script     *scriptPrinter // nil unless the launch is that of a prepared script
 	format     func(web.Status) string
 	attendance display.Attendance
 	findings   display.FindingNotices
@@ -116,17 +116,22 @@ type statusPrinter struct {
 }
 
 func (p *statusPrinter) printNotices(s *web.Status) {
-	for i, f := range s.Findings {
-		if p.nameHosts != nil {
-			s.Findings[i] = p.nameHosts(f)
-		}
+	var crashes []string
+	if p.script != nil {
+		p.script.adaptStatus(s)
+		crashes = p.script.progress.TakeNotices(s)
 	}
-	for _, notice := range append(p.attendance.TakeNotices(s, time.Now()), p.findings.TakeNotices(s)...) {
+	for _, notice := range slices.Concat(p.attendance.TakeNotices(s, time.Now()), crashes, p.findings.TakeNotices(s)) {
 		fmt.Fprintf(p.out, "weir: %s\n", notice)
 	}
 }
 
 func (p *statusPrinter) printProgress(s *web.Status) {
+	if p.script != nil {
+		p.lastLineAt = time.Now()
+		p.script.printProgress(s)
+		return
+	}
 	isOver := s.Stopped != "" && s.Stall == ""
 	if time.Since(p.lastLineAt) < display.ProgressLineInterval || isOver && p.hasShownEnd {
 		return
@@ -163,14 +168,30 @@ func (p *statusPrinter) observeLaunch(ctx context.Context, b Backend) (State, er
 	return b.Observe(ctx)
 }
 
+// ProgressStyle says how Wait shows a run.
+type ProgressStyle struct {
+	Format func(web.Status) string
+	// Footer takes the progress of a prepared script, which has its own format. It may be nil.
+	Footer *display.Footer
+}
+
+// maxFooterInterval is the time between two observations of a run that somebody watches.
+const maxFooterInterval = 2 * time.Second
+
 // Wait shows a launch's progress until its run has ended. The error is a *Failure if it has not ended well.
-func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, formatProgress func(web.Status) string) error {
+func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, style ProgressStyle) error {
 	notes := NotePrinter{Out: term.Err}
 	var lastAnswer time.Time
-	printer := &statusPrinter{out: term.Err, name: l.Name, nameHosts: l.NameHosts, format: formatProgress}
+	printer := &statusPrinter{out: term.Err, name: l.Name, format: style.Format}
 	printer.findings.Shown = l.ShownFindings()
 	if machines, hasNames := b.(ScriptBackend); hasNames && l.HasClientPerSlot() {
 		printer.attendance.NameMachine = machines.NameMachine
+		printer.script = &scriptPrinter{launch: l, out: term.Err, footer: style.Footer, began: time.Now()}
+	}
+	maxInterval := MaxWaitInterval
+	if style.Footer != nil {
+		maxInterval = maxFooterInterval
+		defer style.Footer.Show()
 	}
 	logs := logReader{launch: l, copyLogs: b.CopyLogs, shown: l.ShownFindings()}
 	for began := time.Now(); ; {
@@ -204,7 +225,7 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 		case s.Status != nil:
 			printer.printProgress(s.Status)
 		}
-		if err := AwaitDelay(ctx, chooseWaitInterval(began)); err != nil {
+		if err := AwaitDelay(ctx, min(chooseWaitInterval(began), maxInterval)); err != nil {
 			return err
 		}
 	}

@@ -25,7 +25,7 @@ func (*hangingBackend) Observe(context.Context) (State, error) {
 func (b *hangingBackend) ReadStatus(context.Context) *web.Status {
 	b.version++
 	s := &web.Status{Leader: "node-0", Workers: []web.WorkerStatus{{ID: "worker-1", Process: "7", Gone: b.version > 1}}}
-	s.Version = b.version
+	s.Version, s.Steps = b.version, 10*b.version
 	return s
 }
 
@@ -38,7 +38,7 @@ func TestProgressContinuesWhileAMachineIsSilent(t *testing.T) {
 			t.Fatal(err)
 		}
 		said := out.String()
-		if !strings.Contains(said, "a: version 9\n") || strings.Count(said, "gpu2 (worker-1) is absent at version 2") != 1 {
+		if !strings.Contains(said, "a: version 9\n") || strings.Count(said, "gpu2 is absent at step 20") != 1 {
 			t.Errorf("got %s", said)
 		}
 	})

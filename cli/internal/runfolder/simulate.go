@@ -67,7 +67,7 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	if j.FlowerServer, finish = flower.OpenServer(j.Config, app); finish != nil {
 		return nil, simulate.Result{}, j.discardUnstartedRun(finish)
 	}
-	opt.Machine.Env = j.FlowerServer.Environment()
+	opt.Machine.Env = append(j.FlowerServer.Environment(), opt.Machine.Env...)
 	if j.InSweep { // a sweep skips the code after training
 		defer j.FlowerServer.Close()
 	}

@@ -15,6 +15,7 @@ from weir._prepared.alone import AloneRecord
 from weir._prepared.boundaries import Boundaries
 from weir._prepared.data import open_site_batches
 from weir._prepared.data_description import describe_trainer_data
+from weir._prepared.devices import warn_of_smaller_batch
 from weir._prepared.kept import adapt_kept
 from weir._prepared.output_folders import TransformersOutput, is_earlier_result
 from weir._prepared.placement import place_trainer
@@ -96,6 +97,7 @@ class TimelineCallback(transformers.TrainerCallback):
             describe_trainer_data(loader, "weir.hf"),
             unwrap_optimizer(trainer.optimizer),
         )
+        warn_of_smaller_batch(args.n_gpu, args.per_device_train_batch_size)
         self._batches = open_site_batches(loader, self._site)
         accumulated = args.gradient_accumulation_steps
         self._epoch_steps = -(-len(loader) // accumulated)

@@ -6,8 +6,11 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+import torch
+
 from weir._prepared.site import Site
 from weir._prepared.unsaved_state import UnsavedStateCheck
+from weir._protocol.notices import UnsupportedError
 from weir._script.evaluation import Evaluator
 from weir._script.exchange import Exchange
 from weir._script.master_weights import HeldWeights
@@ -49,6 +52,15 @@ class Request(NamedTuple):
         return int(self.message["version"])
 
 
+def _refuse_lazy_layers(model: Any) -> None:
+    for name, parameter in model.named_parameters():
+        if torch.nn.parameter.is_lazy(parameter):
+            raise UnsupportedError(
+                f"weir.prepare: {name} belongs to a lazy layer, and has no shape yet: pass one "
+                "batch through the model before you build the optimiser"
+            )
+
+
 class TimelineRequests:
     """Receives the requests of a script's timeline, and answers them through an `Exchange`."""
 
@@ -57,6 +69,7 @@ class TimelineRequests:
     ) -> None:
         self._site, self._optimizers = site, list(optimizers)
         start = site.welcome.get("start")
+        _refuse_lazy_layers(model)
         self.module = site.job.bind_module(model, (), start, site.rules)
         evaluator = Evaluator(site.job.ranks, self.module, model, None, {}, True, 1)
         self.requests = Requests(site.connection, evaluator, site.ending)

@@ -6,12 +6,16 @@ import contextlib
 import fcntl
 import json
 import os
+import sys
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
+from types import TracebackType
 from typing import Any
 
 from weir._prepared.alone import select_finite
+from weir._prepared.devices import warn_of_chosen_gpu
+from weir._prepared.startup import unmark_import
 from weir._protocol.connection import Connection
 from weir._protocol.launch import find_process_group, open_channels, refuse, start_process
 from weir._protocol.notices import UnsupportedError
@@ -32,6 +36,7 @@ class Site(Handshake):
         if Site._has_joined:
             raise UnsupportedError("weir.prepare was called twice: for stages, use weir.join")
         Site._has_joined = True
+        unmark_import()
         launch = start_process("")
         group = find_process_group()
         if launch.count > 1 or (group is not None and group.get_world_size() > 1):
@@ -52,6 +57,7 @@ class Site(Handshake):
         (self.folder / RESULT_FILE).unlink(missing_ok=True)
         self.turn = FolderTurn()
         self._result: dict[str, Any] = {}
+        warn_of_chosen_gpu()
 
     def record_end(self, *, is_complete: bool) -> None:
         """Tells weir whether the script has seen every validation, and so has the best files."""
@@ -75,6 +81,16 @@ class _PreparedExit(ExitHandler):
     """A script that exits successfully before the run has decided to end it."""
 
     end_training: Callable[[], None] | None = None
+
+    def _report_exception(
+        self, kind: type[BaseException], error: BaseException, stack: TracebackType | None
+    ) -> None:
+        if not isinstance(error, UnsupportedError):
+            super()._report_exception(kind, error, stack)
+            return
+        self._report_error(error)
+        self._has_failed = True
+        print(f"{kind.__name__}: {error}", file=sys.stderr)  # a traceback would scroll it away
 
     def _finish_at_exit(self) -> None:
         status = self._exit_status

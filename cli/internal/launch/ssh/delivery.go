@@ -1,6 +1,7 @@
 package ssh
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"weir/cli/internal/delivery"
 	"weir/cli/internal/launch"
@@ -39,7 +41,7 @@ func (f scriptFetch) fetchAll(ctx context.Context, stage launch.Stage) error {
 		missing = errors.Join(missing, f.fetchModels(ctx, summaries))
 	}
 	arrived, filesErr := f.fetchFiles(ctx, scripts)
-	err := launch.MakeLinks(f.dir)
+	err := errors.Join(launch.MakeLinks(f.dir), f.fetchPhases(ctx))
 	if best := delivery.Choose(arrived); err == nil && (hasResult || best.IsWhole()) {
 		if err = os.MkdirAll(f.dir, 0o777); err == nil {
 			err = launch.GatherOutput(f.dir, best)
@@ -84,6 +86,32 @@ func (f scriptFetch) readScripts(ctx context.Context) (scripts []delivery.Script
 	})
 	delivery.Sort(scripts)
 	return scripts, err
+}
+
+// fetchPhases leaves the scripts' histories in the fetched folder, with Unix times of this machine. A machine that does not
+// answer has none, and neither has one with release 0.8.0.
+func (f scriptFetch) fetchPhases(ctx context.Context) error {
+	var mu sync.Mutex
+	var fetched record.Hosts
+	_ = f.hosts.visitMachines(f.listWorkers(), io.Discard, func(machine string, own []Process, _ io.Writer) error {
+		var out bytes.Buffer
+		var found record.Hosts
+		command := fmt.Sprintf("./weir launch step phases %s --private=%t | head -c 16000000", own[0].ID, f.IsPrivate)
+		if f.hosts.runRemotely(ctx, machine, nil, &out, f.hosts.inDir(command)) != nil || json.Unmarshal(out.Bytes(), &found.Scripts) != nil {
+			return nil
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for _, h := range found.Scripts {
+			h.Shift(float64(time.Now().UnixMilli()) / 1e3)
+			fetched.Scripts = append(fetched.Scripts, h)
+		}
+		return nil
+	})
+	if _, missing := os.Stat(f.dir); missing != nil { // nothing else has arrived either
+		return nil
+	}
+	return fetched.Write(f.dir)
 }
 
 func (f scriptFetch) askForScripts(ctx context.Context, workers []Process) (scripts []delivery.Script, err error) {

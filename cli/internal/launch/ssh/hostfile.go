@@ -30,6 +30,9 @@ var spacedEqualsPattern = regexp.MustCompile(`(slots)\s*=\s*`)
 // ParseHostFile reads the host file of Open MPI, MPICH or DeepSpeed. A line has a machine, and may have slots=N.
 // As in Open MPI, the slots of a repeated machine add up, and a line without any then counts as one.
 func ParseHostFile(text string) (entries []HostEntry, err error) {
+	if !strings.Contains(text, "\n") { // as old Macs end their lines
+		text = strings.ReplaceAll(text, "\r", "\n")
+	}
 	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		words := strings.Fields(spacedEqualsPattern.ReplaceAllString(line, "$1="))
@@ -63,7 +66,7 @@ func parseHostLine(words []string) (e HostEntry, err error) {
 		e.Destination += "=" + address
 	}
 	if destination, _, _ := strings.Cut(e.Destination, "="); !destinationPattern.MatchString(destination) || destination == "slots" {
-		return e, fmt.Errorf("%q: must be an ssh destination, such as ada@10.0.0.1", e.Destination)
+		return e, fmt.Errorf("%q: must be an ssh destination, such as ada@10.0.0.1, and one machine a line", e.Destination)
 	}
 	for _, word := range words[1:] {
 		key, value, _ := strings.Cut(word, "=")

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"weir/cli/console"
@@ -98,6 +99,16 @@ func (s *backend) installFreshCopy(ctx context.Context, machine string) error {
 		h.inDir("rm -rf "+freshFolder+"; ./weir launch step install "+freshProject))
 }
 
+// keepFirstGPU is a shell command that hides all GPUs but the first.
+const keepFirstGPU = `g=${CUDA_VISIBLE_DEVICES-0}; export CUDA_VISIBLE_DEVICES="${g%%,*}"; `
+
+// assignsGPUs reports whether a worker gives each of its scripts one GPU. The script alone then gets one too, since a trainer's
+// batch depends on their number.
+func (s *backend) assignsGPUs(worker string) bool {
+	isDevice := func(flag string) bool { return strings.HasPrefix(flag, "--device=") }
+	return slices.ContainsFunc(s.listHostProcesses(), func(p Process) bool { return p.ID == worker && slices.ContainsFunc(p.Flags, isDevice) })
+}
+
 // RunAlone implements launch.ScriptBackend.
 func (s *backend) RunAlone(
 	ctx context.Context, worker string, c launch.AloneCommand, output io.Writer,
@@ -109,6 +120,9 @@ func (s *backend) RunAlone(
 	}
 	command := fmt.Sprintf(`r="$PWD/%s"; cd %s/%s && env %s="$r" %s </dev/null 2>&1`,
 		resultFile, freshProject, bundle.FilesFolder, c.ResultFile, quoteWords(slices.Concat(c.Env, c.Words)...))
+	if s.assignsGPUs(worker) {
+		command = keepFirstGPU + command
+	}
 	if err := h.runAfterSetup(ctx, machine, output, h.inDir(command)); err != nil {
 		return nil, nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"weir/cli/internal/launch"
 	"weir/config"
 	"weir/record"
+	"weir/trainer"
 )
 
 // The methods of this file measure the machines of a launch that has not been started, so that weir run can complete its config.
@@ -67,7 +68,7 @@ func (s *backend) CountParameters(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	var out launch.LimitedBuffer
-	command := "./weir launch step parameters " + freshProject + "/" + record.ConfigFile + "; s=$?; rm -rf " + freshFolder + "; exit $s"
+	command := trainer.TrialVariable + " ./weir launch step parameters " + freshProject + "/" + record.ConfigFile + "; s=$?; rm -rf " + freshFolder + "; exit $s"
 	if err := h.runAfterSetup(ctx, machine, &out, h.inDir(command)); err != nil {
 		return 0, err
 	}

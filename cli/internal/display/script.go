@@ -1,0 +1,244 @@
+package display
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/cli/console"
+	"weir/coordinator/web"
+	"weir/internal/hostnames"
+	"weir/internal/phase"
+	"weir/internal/words"
+	"weir/replica"
+	"weir/simulate"
+)
+
+// The progress of a prepared script is in the script's own terms: docs/one-script.md#3-run-it-on-your-machines.
+
+const barWidth = 12
+
+// formatPosition returns a bar, the epoch and the step.
+func formatPosition(step, steps uint64, outlook *replica.Outlook, isValidating bool) string {
+	filled := int(barWidth * min(step, steps) / max(1, steps))
+	text := fmt.Sprintf("[%s%s] %d%%", strings.Repeat("#", filled), strings.Repeat("-", barWidth-filled), 100*step/max(1, steps))
+	if outlook != nil && outlook.EpochSteps > 0 {
+		epochs, epoch := (steps-1)/outlook.EpochSteps+1, step/outlook.EpochSteps+1
+		if isValidating && step > 0 && step%outlook.EpochSteps == 0 {
+			epoch--
+		}
+		text += fmt.Sprintf("  epoch %d/%d", min(epoch, epochs), epochs)
+	}
+	if steps > 0 {
+		text += fmt.Sprintf("  step %d/%d", step, steps)
+	}
+	return text
+}
+
+// formatScriptMetric returns the script's first metric, or before its first validation the training loss.
+func formatScriptMetric(metric func(name string) (float64, bool), main []string, trainLoss float64) string {
+	for _, name := range main {
+		if value, isMeasured := metric(name); isMeasured {
+			return "  " + ReplaceUnprintable(name) + " " + console.FormatNumber(value)
+		}
+	}
+	if math.IsNaN(trainLoss) {
+		return ""
+	}
+	return "  training loss " + console.FormatNumber(trainLoss)
+}
+
+func formatGain(s replica.Spending) string {
+	if s.Gain == nil {
+		return ""
+	}
+	return fmt.Sprintf("  estimated gain %.1f (%.1f on twice the machines)", s.Gain.SpeedUp, s.Gain.DoubledSpeedUp)
+}
+
+// formatSimulatedScript describes the newest version of a script's simulation. left is the real time that remains, or empty.
+func formatSimulatedScript(at simulate.Progress, left string) string {
+	s := at.Spending
+	return formatPosition(s.Steps, s.Budget, s.Outlook, false) + formatScriptMetric(at.Row.Metrics.Get, at.MainMetrics, at.Row.TrainLoss) +
+		left + formatGain(s)
+}
+
+// ScriptProgress describes the statuses of a prepared script's launch.
+type ScriptProgress struct {
+	Names   hostnames.Names
+	Workers map[uint32]string // of the clients that should run
+
+	unseenSince map[uint32]time.Time // of the scripts whose workers do not report
+	crashes     map[uint32]int
+	step        uint64 // the furthest so far, since a round's steps are reported late
+}
+
+// Format returns two lines: how far the script has come, and what each machine is doing.
+func (p *ScriptProgress) Format(s *web.Status, now time.Time) (position, machines string) {
+	scripts := p.listScripts(s, now)
+	p.step = max(p.step, findStep(s))
+	isValidating := s.Outlook != nil && s.Outlook.IsAtBoundary && p.step == s.Steps
+	metric := func(name string) (float64, bool) {
+		value, isMeasured := s.Metrics[name]
+		return value, isMeasured
+	}
+	position = formatPosition(p.step, s.StepBudget, s.Outlook, isValidating) + formatScriptMetric(metric, s.MainMetrics, s.TrainLoss) +
+		formatRest(s, p.step, scripts)
+	return position, p.formatTrouble(s, scripts) + p.formatPhases(scripts) + formatGain(replica.Spending{Gain: s.Gain})
+}
+
+// findStep returns the position on the timeline, with the share of the open round that the machines have done.
+func findStep(s *web.Status) uint64 {
+	var done, planned int
+	for _, script := range s.Scripts {
+		done, planned = done+script.Done, planned+script.Planned
+	}
+	if s.Outlook == nil || s.Outlook.RoundEnd <= s.Steps || planned <= 0 || done < 0 {
+		return s.Steps
+	}
+	return s.Steps + uint64(float64(s.Outlook.RoundEnd-s.Steps-1)*min(1, float64(done)/float64(planned)))
+}
+
+// formatRest estimates the remaining time. Validations count once one has been timed.
+func formatRest(s *web.Status, step uint64, scripts []phase.Status) string {
+	o := s.Outlook
+	if o == nil || s.Stopped != "" || s.Version < 2 || o.StepSeconds == 0 {
+		return ""
+	}
+	fastest, slowest, open := math.Inf(1), 0.0, math.Inf(1)
+	for _, script := range scripts {
+		if seconds := script.ValidationSeconds; seconds > 0 {
+			fastest, slowest = min(fastest, seconds), max(slowest, seconds)
+		}
+		if script.Name == phase.Validating {
+			open = min(open, max(0, script.ValidationSeconds-float64(script.Seconds)))
+		}
+	}
+	seconds := float64(s.StepBudget-min(step, s.StepBudget)) * o.StepSeconds
+	if slowest == 0 {
+		count := int(o.Validations)
+		if o.IsAtBoundary {
+			count++
+		}
+		return fmt.Sprintf("  %s and %s left", formatDuration(seconds), words.Count(count, "validation"))
+	}
+	if !math.IsInf(open, 1) && !hasPhase(scripts, phase.Training) {
+		seconds += open
+	}
+	// The run waits for a slow machine only at its end.
+	return "  " + formatDuration(seconds+float64(max(1, o.Validations)-1)*fastest+slowest) + " left"
+}
+
+func formatDuration(seconds float64) string {
+	if seconds < 60 {
+		return fmt.Sprintf("%.0fs", seconds)
+	}
+	return console.FormatSeconds(seconds)
+}
+
+func hasPhase(scripts []phase.Status, name phase.Name) bool {
+	return slices.ContainsFunc(scripts, func(s phase.Status) bool { return s.Name == name })
+}
+
+// listScripts returns a status for each client. A worker reports only once its first script has loaded.
+func (p *ScriptProgress) listScripts(s *web.Status, now time.Time) (scripts []phase.Status) {
+	unseenSince := map[uint32]time.Time{}
+	isStarting := s.Waiting > 0 || s.Version == 0 || s.Wait != nil && s.Wait.Code == replica.WaitForRestart
+	for client := range uint32(len(p.Names.Clients)) {
+		worker, shouldRun := p.Workers[client]
+		if i := slices.IndexFunc(s.Scripts, func(s phase.Status) bool { return s.Client == client }); i >= 0 {
+			scripts = append(scripts, s.Scripts[i])
+			continue
+		}
+		if !shouldRun || s.Leader == "" || s.Stopped != "" {
+			continue
+		}
+		if unseenSince[client] = p.unseenSince[client]; unseenSince[client].IsZero() {
+			unseenSince[client] = now
+		}
+		script := phase.Status{Client: client, Name: phase.Loading, Seconds: int(now.Sub(unseenSince[client]).Seconds())}
+		switch i := slices.IndexFunc(s.Workers, func(w web.WorkerStatus) bool { return w.ID == worker }); {
+		case i >= 0 && !s.Workers[i].Gone: // it has just joined, or has release 0.8.0
+			script.Name, script.Seconds = phase.Training, 0
+		case i >= 0 && !isStarting:
+			script.Name = phase.Absent
+		}
+		scripts = append(scripts, script)
+	}
+	p.unseenSince = unseenSince
+	return scripts
+}
+
+// minShownPhase is the age from which a phase is shown with it. A shorter wait is part of every round.
+const minShownPhase = 3
+
+// formatPhases names the machines of each phase.
+func (p *ScriptProgress) formatPhases(scripts []phase.Status) string {
+	var order []phase.Name
+	machines, seconds := map[phase.Name][]string{}, map[phase.Name]int{}
+	for _, s := range scripts {
+		if (s.Name == phase.Waiting || s.Name == phase.WarmingUp) && s.Seconds < minShownPhase {
+			s.Name = phase.Training
+		}
+		if machines[s.Name] == nil {
+			order = append(order, s.Name)
+		}
+		machines[s.Name], seconds[s.Name] = append(machines[s.Name], p.Names.NameClient(int(s.Client))), max(seconds[s.Name], s.Seconds)
+	}
+	var parts []string
+	for _, name := range order {
+		part := fmt.Sprintf("%s: %s", name, words.ShortList(machines[name]))
+		if name != phase.Training && seconds[name] >= minShownPhase {
+			part += " (" + formatDuration(float64(seconds[name])) + ")"
+		}
+		parts = append(parts, part)
+	}
+	return ReplaceUnprintable(strings.Join(parts, "  "))
+}
+
+// formatTrouble describes what is wrong with weir's own processes, or returns "".
+func (p *ScriptProgress) formatTrouble(s *web.Status, scripts []phase.Status) string {
+	var lost []string
+	for _, n := range s.Nodes {
+		if n.Role == web.RoleGone {
+			lost = append(lost, p.Names.Processes[n.ID])
+		}
+	}
+	text := formatStandstill(s.Findings)
+	switch {
+	case s.Leader == "" && 2*len(lost) >= len(s.Nodes) && len(lost) > 0:
+		text += fmt.Sprintf("electing a leader, which needs one more of %s  ", words.ShortList(lost))
+	case s.Leader == "":
+		text += "electing a leader  "
+	case s.Model > 0:
+		text += fmt.Sprintf("receiving the initial model: %.0f%%  ", 100*s.Model)
+	case s.Stall != "" && !slices.ContainsFunc(scripts, phase.Status.IsAdvancing):
+		text += p.Names.Replace(s.Stall) + "  "
+	case len(lost) > 0 && s.Stopped == "":
+		text += fmt.Sprintf("%d of %d nodes  ", len(s.Nodes)-len(lost), len(s.Nodes))
+	}
+	if s.Staleness > 0 {
+		text += "staleness " + console.FormatNumber(s.Staleness) + "  "
+	}
+	return ReplaceUnprintable(text)
+}
+
+// TakeNotices returns a sentence for each script that has crashed since the last status.
+func (p *ScriptProgress) TakeNotices(s *web.Status) (notices []string) {
+	if p.crashes == nil {
+		p.crashes = map[uint32]int{}
+	}
+	for _, script := range s.Scripts {
+		if script.Crashes > p.crashes[script.Client] {
+			what := "has crashed"
+			if script.Reason != "" {
+				what = script.Reason
+			}
+			notices = append(notices, ReplaceUnprintable(fmt.Sprintf("restart %d of the script on %s, which %s",
+				script.Crashes, p.Names.NameClient(int(script.Client)), what)))
+		}
+		p.crashes[script.Client] = script.Crashes
+	}
+	return notices
+}

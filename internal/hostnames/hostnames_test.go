@@ -1,0 +1,36 @@
+package hostnames
+
+import (
+	"testing"
+
+	"weir/internal/finding"
+)
+
+var names = Names{
+	Clients:   []string{"gpu1", "gpu2 slot 0", "gpu2 slot 1"},
+	Processes: map[string]string{"worker-0": "gpu1", "worker-1": "gpu2", "node-1": "gpu2"},
+}
+
+func TestSentencesNameMachines(t *testing.T) {
+	for text, want := range map[string]string{
+		"client 1 on worker-1 has been training: check the machine of worker-1": "gpu2 slot 0 has been training: check the machine of gpu2",
+		"client 0's transfers, clients 0, 2 and 7":                              "gpu1's transfers, gpu1, gpu2 slot 1 and client 7",
+		"clients 0, 1 and 2 more":                                               "gpu1, gpu2 slot 0 and 2 more",
+		"Worker worker-0 computes slowly.":                                      "gpu1 computes slowly.",
+		"node-1 is lost, and so is worker-9":                                    "node-1 on gpu2 is lost, and so is worker-9",
+		"see files/worker-1, worker-1/3.log, worker-1.log; weir lead node-1":    "see files/worker-1, worker-1/3.log, worker-1.log; weir lead node-1",
+	} {
+		got := names.Replace(text)
+		if got != want || names.Replace(got) != got || (Names{}).Replace(text) != text {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestAQuoteKeepsItsWords(t *testing.T) {
+	f := finding.New(finding.ScriptCrashed, finding.Evidence{"count": 2}).Of(0).Quoting("failed: no client 1")
+	named := names.ReplaceInFinding(f)
+	if want := "the script of gpu1 has crashed 2 times, at first because it failed: no client 1"; named.Text != want || named.Key() != f.Key() {
+		t.Errorf("got %q", named.Text)
+	}
+}

@@ -1,0 +1,89 @@
+"""weir run: what a script and its user learn of the machines."""
+
+import json
+import os
+import random
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+torch = pytest.importorskip("torch")
+
+from sites import run_weir
+from tiers import full
+
+from weir._prepared import devices
+from weir._protocol.notices import take_findings
+
+SCRIPT = """
+import os, sys, time, torch, weir
+if weir.is_main_machine:
+    print("opened", file=open({tracker!r}, "a"))
+print("to standard error, on", os.environ.get("CUDA_VISIBLE_DEVICES"), file=sys.stderr)
+x, model = torch.randn(40, 8, 4), torch.nn.Linear(4, 1)
+optimizer = torch.optim.SGD(model.parameters(), 0.01)
+loader = weir.prepare(model, optimizer, torch.utils.data.DataLoader(x, shuffle=True))
+for epoch in loader.epochs(2):
+    for inputs in loader:
+        optimizer.zero_grad(); model(inputs).square().mean().backward(); optimizer.step()
+        {step}
+    {validation}
+    loader.report(val_loss=model(x).square().mean())
+"""
+
+
+def write_script(folder: Path, step: str = "", validation: str = "") -> None:
+    text = SCRIPT.format(tracker=str(folder / "tracker"), step=step, validation=validation)
+    (folder / "train.py").write_text(text)
+
+
+@full
+def test_one_simulated_machine_is_the_main_one(tmp_path, monkeypatch):
+    write_script(tmp_path)
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "3,5")
+    flags = ["--simulate=1,1", "--compare", "--out=run"]
+    ended = run_weir(tmp_path, "run", *flags, "--", sys.executable, "train.py")
+    assert ended.returncode == 0, ended.stderr
+    assert (tmp_path / "tracker").read_text() == "opened\n"
+    assert ended.stderr.count("to standard error") == 1
+    assert "on 5,3" in (tmp_path / "run/trainers/1.log").read_text()
+    assert "Val loss was best after epoch 2" in (tmp_path / "run/report.html").read_text()
+
+
+@full
+def test_the_report_has_the_phases_and_the_crashes_of_hosts(tmp_path, monkeypatch):
+    project, lab = tmp_path / "project", tmp_path / "lab"
+    project.mkdir()
+    crash = "if os.environ['MACHINE'] == 'b' and not os.path.exists('x'): open('x', 'w'); 1 / 0"
+    write_script(project, step=crash, validation="time.sleep(1)")
+    hosts = Path(__file__).parents[2] / "tests/launch/local_hosts.py"
+    subprocess.run([sys.executable, hosts, lab, "a", "b"], check=True)
+    monkeypatch.setenv("PATH", f"{lab}/bin:{os.environ['PATH']}")
+    flags = ["--hosts=a,b", f"--port={random.randrange(24000, 28000, 4)}", "--out=run"]
+    ended = run_weir(project, "run", *flags, "--", sys.executable, "train.py")
+    assert ended.returncode == 0, ended.stderr
+    assert "the script of b has crashed 1 time" in ended.stderr and "policy:" not in ended.stderr
+    assert (project / "tracker").read_text() == "opened\n"
+    record = json.loads((project / "run/hosts.json").read_text())
+    first, second = record["scripts"]
+    assert first["seconds"]["validating"] >= 2 and "ZeroDivision" in second["crashes"][0]["reason"]
+    assert 0 < first["from"] < first["to"] < record["seconds"]
+    page = (project / "run/report.html").read_text()
+    order = [page.index(f'<section id="{x}"') for x in ("learning", "phases", "gain", "crashes")]
+    assert order == sorted(order) and "client 1" not in page and "worker-1" not in page
+
+
+@pytest.mark.parametrize(
+    "machine_gpus, visible, expected",
+    [("4", "2", ["batch_differs"]), ("4", "0", ["gpu_replaced", "batch_differs"]), ("1", "0", [])],
+)
+def test_other_gpus_than_alone_are_named(monkeypatch, machine_gpus, visible, expected):
+    monkeypatch.setenv("WEIR_MACHINE_GPUS", machine_gpus)
+    monkeypatch.setenv("WEIR_GPUS", "2")
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", visible)
+    take_findings()
+    devices.warn_of_chosen_gpu()
+    devices.warn_of_smaller_batch(gpus=1, batch_size=8)
+    assert [finding["kind"] for finding in take_findings()] == expected
