@@ -15,7 +15,7 @@ var shownPhases = []struct {
 	label string
 	color int
 }{
-	{phase.Loading, "loading", 5},
+	{phase.Loading, "loading", 7},
 	{phase.Training, "training", 0},
 	{phase.Waiting, "exchange and waiting", -1},
 	{phase.Validating, "validating", 2},

@@ -12,8 +12,12 @@ import (
 func singleRunPage(l loadedRun, c Comparison) page {
 	s, order := l.Summary, newPageOrder(l, c)
 	kind := map[string]string{"sim": "simulated run", "cluster": "run on a cluster"}[s.Kind]
+	noun := "client"
+	if IsPrepared(l.Loaded) {
+		noun = "machine"
+	}
 	p := page{
-		Kicker:   fmt.Sprintf("weir · %s · %s · seed %d", kind, plural(uint64(s.Clients), "client"), s.Seed),
+		Kicker:   fmt.Sprintf("weir · %s · %s · seed %d", kind, plural(uint64(s.Clients), noun), s.Seed),
 		Title:    s.Name,
 		Alert:    l.statusAlert(),
 		Lede:     slices.Concat(order.listLeadingSentences(), l.describeEmulation(), describeData([]loadedRun{l})),

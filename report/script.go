@@ -107,6 +107,9 @@ func (p scriptPage) learningSection() section {
 	loss.Name, loss.Color = "training loss", 7
 	s := section{ID: "learning", Title: "Learning curves", Panels: []panel{draw(loss.Name, loss)}}
 	s.Panels[0].Note = "The mean of all machines in each round."
+	if loss.X == nil && len(l.metricNames()) < 2 {
+		s.Note = "weir does not see the training loss of a script's own loop. To draw it too, add train_loss to loader.report."
+	}
 	for i, metric := range l.metricNames() {
 		curve, _ := l.metricCurve(metric, x)
 		curve.Name, curve.Color = metricLabel(metric), i
