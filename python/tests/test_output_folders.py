@@ -11,6 +11,7 @@ import pytest
 torch = pytest.importorskip("torch")
 
 from weir._prepared.output_folders import LightningOutput, TransformersOutput
+from weir._protocol import semantics
 from weir._protocol.notices import take_findings
 
 
@@ -19,6 +20,7 @@ def site(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
     monkeypatch.chdir(tmp_path)
     ends: dict[str, bool] = {}
     return SimpleNamespace(
+        rules=semantics.NEWEST,
         folder=tmp_path / "0.files",
         client=0,
         welcome={"kind": request.param},
