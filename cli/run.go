@@ -114,7 +114,7 @@ func (c *runCmd) writeConfig(dir string, s runSections) (string, error) {
 	sections := map[string]any{"name": c.nameScript(), "problem": script, "clients": s.clients}
 	if s.count > 1 { // one machine ends with the weights of the script alone; shared-data.yaml explains these methods
 		sections["aggregate"] = map[string]any{"kind": "fedavg", "memory": "none", "weights": "steps"}
-		sections["outer"] = map[string]any{"kind": "gain"}
+		sections["outer"], script["asynchronous"] = map[string]any{"kind": "gain"}, true
 	}
 	if s.count > 1 && (s.isCompressed || c.setsCompression()) {
 		sections["compress"] = twoBitCompression

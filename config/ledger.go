@@ -31,6 +31,7 @@ func (c Config) Ledger() ledger.Config {
 	}
 	l.WeighsSteps, l.FollowsScript = c.weighsSteps(), c.Problem.IsPrepared()
 	l.MeasuresGain = c.MeasuresGain() && l.FollowsScript
+	l.IsAsynchronous = c.Problem.IsAsynchronous()
 	l.MaxClients, l.GrowsConcurrency = c.Clients.Maximum, c.Clients.Maximum > 0 && c.Clients.Concurrency == 0
 	l.StatesFedBuff = c.statesFedBuff()
 	_, l.ClientPrivacy = c.Privacy.Client()

@@ -22,6 +22,12 @@ func (p Problem) IsPrepared() bool {
 	return script.Prepared
 }
 
+// IsAsynchronous reports whether the rounds of a prepared script close by the clock.
+func (p Problem) IsAsynchronous() bool {
+	script, _ := p.Config.(program.Config)
+	return script.Prepared && script.Asynchronous
+}
+
 // StepFactor returns problem.step_factor.
 func (p Problem) StepFactor() float64 {
 	script, _ := p.Config.(program.Config)
@@ -53,9 +59,13 @@ func (c *validator) checkPrepared() {
 	script, _ := c.Problem.Config.(program.Config)
 	if !script.Prepared {
 		c.require(script.StepFactor == 0, "problem.step_factor", "needs problem.prepared")
+		c.require(!script.Asynchronous, "problem.asynchronous", "needs problem.prepared: other programs choose a policy with aggregate.kind")
 		return
 	}
 	c.requireBehaviour(semantics.ScriptTimelines, "problem.prepared")
+	if script.Asynchronous {
+		c.requireBehaviour(semantics.ScriptWindows, "problem.asynchronous")
+	}
 	c.require(c.Problem.StepFactor() >= minStepFactor, "problem.step_factor", "must be at least %v", minStepFactor)
 	const with, orJoin = "with problem.prepared", "; for that, use weir.join"
 	c.require(script.Isolate, "problem.isolate", "must be true %s: each client runs the script", with)

@@ -76,7 +76,7 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	d.Staleness = l.version - c.Base
 	d.FromSlowClient = l.memory.RecordDecoded(c.Client, d.Staleness)
 	scaling := l.observeNorms(&c)
-	if (late || l.config.Staleness.TooOld(d.Staleness)) && !l.clientsOwnBlocks() {
+	if (late && !l.carriesOverLateUpdate() || l.config.Staleness.TooOld(d.Staleness)) && !l.clientsOwnBlocks() {
 		d.Verdict, d.Reason = Late, TooOld
 		if late {
 			d.Reason = RoundOver

@@ -71,6 +71,8 @@ type Config struct {
 	FollowsScript bool
 	// MeasuresGain says that the server optimiser is outer.Gain. It needs FollowsScript.
 	MeasuresGain bool
+	// IsAsynchronous says that a script's rounds close by the clock: see ScriptWindow. It needs FollowsScript.
+	IsAsynchronous bool
 	// HasProbes says that a client's first round may be a short one, which measures its speed.
 	HasProbes bool
 

@@ -37,6 +37,7 @@ type Ledger struct {
 	nextPeriodEstimateWindow uint64
 	autoWindow               *autoWindow // nil unless aggregate.window is auto; commitPeriod then stays 0
 	budget                   *stepBudget // nil without Bounds.Steps
+	scriptWindow             ScriptWindow
 	started                  bool
 	stopReason               string
 
@@ -175,6 +176,7 @@ func (l *Ledger) commitAndAssign(d *Decision, c Command) {
 		l.reestimateCommitPeriod(c.Time)
 	}
 	l.startGraceOnQuorum(c.Time)
+	l.startGraceOnSteps(c.Time)
 	if l.config.Selection.UsesProgram() {
 		l.selectionCalls.countChange(d, c)
 	}
@@ -194,7 +196,7 @@ func (l *Ledger) isWindowFull() bool {
 	if l.autoWindow != nil {
 		return n > 0 && l.autoWindow.isFull(n, l.activeClientCount, l.countSlots())
 	}
-	return n > 0 && l.policy.Full(n, l.activeClientCount)
+	return n > 0 && l.policy.Full(n, l.activeClientCount) && !l.awaitsStraggler()
 }
 
 // checkStopTarget records an evaluation, and stops the run if the moving average reaches the

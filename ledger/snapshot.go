@@ -90,6 +90,7 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 	if l.budget != nil {
 		l.budget.appendSnapshot(&w)
 	}
+	l.appendScriptWindow(&w)
 	if l.config.HasProbes {
 		w.putUints(boolToUint(l.hasFullRounds))
 	}
@@ -164,7 +165,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 		if int(l.windowUpdates[i].Client) >= len(l.clients) {
 			return fmt.Errorf("%w: a buffered update belongs to unknown client %d", ErrSnapshot, l.windowUpdates[i].Client)
 		}
-		if l.synchronous && l.clientsOwnBlocks() && !slices.Contains(l.roundClients, l.windowUpdates[i].Client) {
+		if l.synchronous && (l.clientsOwnBlocks() || l.config.IsAsynchronous) && !slices.Contains(l.roundClients, l.windowUpdates[i].Client) {
 			l.carriedOverUpdateCount++
 		}
 	}
@@ -193,6 +194,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 	if l.budget != nil {
 		l.budget.restoreSnapshot(&r, l.clients)
 	}
+	l.restoreScriptWindow(&r)
 	l.hasFullRounds = l.config.HasProbes && r.Uint64() != 0
 	l.undiscountedWeight = 0
 	if l.discountsLearningRate() {

@@ -179,7 +179,7 @@ func (l *Ledger) commitWindow(d *Decision, now int64) {
 	d.Commit = &l.lastCommit
 	l.windowUpdates, l.spareUpdates = l.spareUpdates[:0], l.windowUpdates
 	l.weightNormaliser, l.undiscountedWeight, l.carriedOverUpdateCount = 0, 0, 0
-	l.windowOpenTime, l.graceDeadline = now, aggregate.Never
+	l.windowOpenTime, l.graceDeadline, l.scriptWindow = now, aggregate.Never, ScriptWindow{}
 	if l.autoWindow != nil {
 		l.autoWindow.closeWindow(l.countSlots(), (*memoryView)(l).IsPresent)
 	}

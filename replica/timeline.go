@@ -50,7 +50,7 @@ func (s scriptTimeline[T]) planRounds(d *ledger.Decision) {
 	r, planner, position := s.run, &s.run.Journal.Timeline, s.run.Ledger.SpentSteps()
 	if c := d.Commit; c != nil && s.isAtBoundary() {
 		boundary := timeline.Boundary{Version: c.Version, Position: position, Time: c.Time}
-		planner.RecordBoundary(boundary, r.hasMeasuredSpeed(c.Updates[0].Client))
+		planner.RecordBoundary(boundary, r.hasMeasuredSpeed(c.Updates[0].Client) && !r.config.Problem.IsAsynchronous())
 	}
 	if len(d.Assign) == 0 {
 		return
@@ -79,6 +79,9 @@ func (s scriptTimeline[T]) planRounds(d *ledger.Decision) {
 		budget.RateFactor = r.Ledger.PlannedRateFactor()
 	}
 	r.Ledger.PlanVersion(end, budget.Length)
+	if r.config.Problem.IsAsynchronous() {
+		r.Ledger.PlanWindow(s.planWindow(request, end, steps))
+	}
 	plans := &r.Journal.Plans
 	*plans = append(*plans, make([]RoundPlan, max(0, r.Ledger.Clients()-len(*plans)))...)
 	for i, client := range request.Clients {
@@ -91,6 +94,15 @@ func (s scriptTimeline[T]) planRounds(d *ledger.Decision) {
 			Seq: r.Ledger.Standing(client).Seq, Base: r.Ledger.Version(), Steps: steps[i], Budget: budget, Assigned: request.Now,
 		}
 	}
+}
+
+// planWindow returns the window of a round. Every script must validate a boundary, so that round waits for all of them. So does
+// a round that has been planned before, since the request has only some of its machines.
+func (s scriptTimeline[T]) planWindow(request timeline.Request, end uint64, steps []int) (w ledger.ScriptWindow) {
+	if w.AwaitsStragglers = request.Timeline.IsBoundary(end); !w.AwaitsStragglers && request.End == request.Position {
+		w.QuorumSteps, w.Grace = s.run.Journal.Timeline.PlanWindow(request.Clients, steps)
+	}
+	return w
 }
 
 // checkCost finds, once, that the rounds cost more than the machines can gain.

@@ -59,6 +59,9 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 	}
 	assignment := c.FindAssignment(c.Working)
 	t.plan.Round.Budget, t.plan.Round.Overlap = assignment.Budget, assignment.Overlap
+	if b := &t.plan.Round.Budget; w.Run.Problem.IsAsynchronous() && r.base.Number > r.minBaseVersion && b.Span > 0 {
+		b.Spent, b.Span = b.Spent+1, b.Span-1 // the run has moved on, so the script must not validate this model as a boundary
+	}
 	t.plan.Round.Epochs, t.plan.Round.Steps = w.emulator.computeWorkload(c, assignment.Steps)
 	t.ctx, r.cancel = context.WithCancel(w.ctx)
 	if c.Working == c.Seq {

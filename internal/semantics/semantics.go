@@ -233,6 +233,8 @@ const (
 	CountedScripts Behaviour = Release090
 	// MeasuredGain provides outer.kind: gain, whose snapshots have the measured agreement and the planned rate factor.
 	MeasuredGain Behaviour = Release090
+	// ScriptWindows provides problem.asynchronous, whose snapshots have the window of the open round.
+	ScriptWindows Behaviour = Release090
 	// DataSamples adds a sample of a prepared script's data to the problem's description in the log.
 	DataSamples Behaviour = Release090
 )

@@ -55,6 +55,13 @@ type Client struct {
 	IsValidating bool // it has sent no update since the last boundary, which its script validates
 }
 
+func (c *Client) findOverhead() float64 {
+	if len(c.Overheads) == 0 {
+		return 0
+	}
+	return slices.Min(c.Overheads)
+}
+
 // Boundary is a version at which the scripts validate.
 type Boundary struct {
 	Version, Position uint64
@@ -131,7 +138,8 @@ func readMetric(metrics problem.Metrics, name string) float64 {
 	return 0
 }
 
-// RecordBoundary notes that a version stands at a boundary. Only real machines take time to validate it.
+// RecordBoundary notes that a version stands at a boundary. Only real machines take time to validate it, and a run
+// with a window need not know for how long.
 func (p *Planner) RecordBoundary(b Boundary, takesTime bool) {
 	p.Boundaries = append(slices.Clone(p.Boundaries[max(0, len(p.Boundaries)+1-maxRememberedVersions):]), b)
 	for i := range p.Clients {
@@ -233,9 +241,7 @@ func (p *Planner) listMachines(clients []uint32, now int64) (machines []machine)
 		m := &machines[i]
 		c := &p.Clients[clients[m.index]]
 		m.step = c.Step / fastest.Step
-		if len(c.Overheads) > 0 {
-			m.overhead = slices.Min(c.Overheads) / fastest.Step
-		}
+		m.overhead = c.findOverhead() / fastest.Step
 		if rest, isKnown := p.estimateRestOfValidation(c, now); isKnown {
 			m.delay = max(0, rest-fastestRest) / fastest.Step
 		} else if m.step >= slowRatio {
