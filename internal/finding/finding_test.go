@@ -34,7 +34,7 @@ func newExample(kind Kind, r rule, phrase string) Finding {
 	return New(kind, evidence).About("NAME").On("MACHINE").Of(3, 4).Quoting("QUOTE")
 }
 
-// Released sentences are part of the promise of compatibility, and no other check compares them.
+// A sentence may be reworded, but not by accident, and no other check compares them.
 func TestSentences(t *testing.T) {
 	var lines []string
 	for _, kind := range slices.Sorted(maps.Keys(rules)) {
