@@ -35,6 +35,7 @@ type launchStepCmd struct {
 	Build    stepBuildCmd    `cmd:""`
 
 	Scripts     stepScriptsCmd     `cmd:""`
+	Phases      stepPhasesCmd      `cmd:""`
 	ScriptFiles stepScriptFilesCmd `cmd:""`
 	Written     stepWrittenCmd     `cmd:""`
 	Link        stepLinkCmd        `cmd:""`

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
 
 	"weir/cli/console"
 	"weir/cli/internal/builtin"
@@ -121,6 +122,9 @@ type Launch struct {
 	RecordsExits bool `json:",omitzero"`
 	// Out is the absolute folder that weir run has chosen for the results.
 	Out string `json:",omitempty"`
+
+	// CommandStart is when the command that has made the launch began, if it is this one.
+	CommandStart time.Time `json:"-"`
 
 	shown *finding.Shown
 }

@@ -12,11 +12,15 @@ import (
 	"weir/trainer"
 )
 
+// hasRetried reports whether a script of the run has failed. Only then is it worth asking each machine.
+func hasRetried(s *web.Status) bool {
+	isFailing := slices.ContainsFunc(s.Alarms, func(a web.Alarm) bool { return a.Kind == web.FailingClient })
+	return isFailing || finding.Set(s.Findings).Has(finding.Retrying)
+}
+
 // findCommonError returns the error at which the scripts of all present workers are stuck, or "".
 func (l *Launch) findCommonError(ctx context.Context, b Backend, s *web.Status) (common string) {
-	isFailing := slices.ContainsFunc(s.Alarms, func(a web.Alarm) bool { return a.Kind == web.FailingClient })
-	hasFailed := isFailing || finding.Set(s.Findings).Has(finding.Retrying)
-	if !l.IsFromRun || l.IsPrivate || !hasFailed || s.Stopped != "" {
+	if !l.IsFromRun || l.IsPrivate || s.Stopped != "" {
 		return ""
 	}
 	for _, w := range l.Plan.Workers {

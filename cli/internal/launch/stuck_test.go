@@ -48,7 +48,9 @@ func newRunLaunch(t *testing.T) *Launch {
 func TestARunPausesOnlyIfAllScriptsAreStuckAtOneLine(t *testing.T) {
 	const here, there = "train.py:33: NameError: name 'x' is not defined\n", "train.py:34: NameError: name 'y' is not defined\n"
 	status := &web.Status{Workers: []web.WorkerStatus{{ID: "worker-0"}, {ID: "worker-1"}}}
-	status.Findings = append(status.Findings, finding.New(finding.Retrying, nil))
+	if status.Findings = append(status.Findings, finding.New(finding.Retrying, nil)); !hasRetried(status) || hasRetried(&web.Status{}) {
+		t.Error("the machines are asked at the wrong time")
+	}
 	for second, pauses := range map[string]bool{here + here: true, here: false, here + there: false, "": false} {
 		l, b := newRunLaunch(t), &answeringBackend{answers: map[string]string{"worker-0": here, "worker-1": second}}
 		err := l.pauseIfStuck(t.Context(), console.Terminal{Err: io.Discard}, b, status)
@@ -78,7 +80,7 @@ func TestOnlyAScriptThatAnswersReplacesTheFollowedOne(t *testing.T) {
 	for range 3 {
 		_ = f.PrintNew(t.Context(), b, &out) // the first machine still fails
 	}
-	if want := "weir: now showing the script of gpu2 (worker-1), from its start\n"; out.String() != want {
+	if want := "weir: now showing the script of gpu2, from its start\n"; out.String() != want {
 		t.Error(&out)
 	}
 }

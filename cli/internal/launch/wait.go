@@ -1,7 +1,6 @@
 package launch
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,9 +105,8 @@ func (r *logReader) printNews(ctx context.Context, out io.Writer, s *web.Status)
 // statusPrinter shows the statuses of a launch: its progress, who is lost or back, and its findings.
 type statusPrinter struct {
 	out        io.Writer
-	notices    io.Writer // out, if it is nil
 	name       string
-	nameHosts  func(finding.Finding) finding.Finding // may be nil
+	script     *scriptPrinter // nil unless the launch is that of a prepared script
 	format     func(web.Status) string
 	attendance display.Attendance
 	findings   display.FindingNotices
@@ -118,17 +116,22 @@ type statusPrinter struct {
 }
 
 func (p *statusPrinter) printNotices(s *web.Status) {
-	for i, f := range s.Findings {
-		if p.nameHosts != nil {
-			s.Findings[i] = p.nameHosts(f)
-		}
+	var crashes []string
+	if p.script != nil {
+		p.script.adaptStatus(s)
+		crashes = p.script.progress.TakeNotices(s)
 	}
-	for _, notice := range append(p.attendance.TakeNotices(s, time.Now()), p.findings.TakeNotices(s)...) {
-		fmt.Fprintf(cmp.Or(p.notices, p.out), "weir: %s\n", notice)
+	for _, notice := range slices.Concat(p.attendance.TakeNotices(s, time.Now()), crashes, p.findings.TakeNotices(s)) {
+		fmt.Fprintf(p.out, "weir: %s\n", notice)
 	}
 }
 
 func (p *statusPrinter) printProgress(s *web.Status) {
+	if p.script != nil {
+		p.lastLineAt = time.Now()
+		p.script.printProgress(s)
+		return
+	}
 	isOver := s.Stopped != "" && s.Stall == ""
 	if time.Since(p.lastLineAt) < display.ProgressLineInterval || isOver && p.hasShownEnd {
 		return
@@ -165,15 +168,31 @@ func (p *statusPrinter) observeLaunch(ctx context.Context, b Backend) (State, er
 	return b.Observe(ctx)
 }
 
+// ProgressStyle says how Wait shows a run.
+type ProgressStyle struct {
+	Format func(web.Status) string
+	// Footer takes the progress of a prepared script, which has its own format. It may be nil.
+	Footer *display.Footer
+}
+
+// maxFooterInterval is the time between two observations of a run that somebody watches.
+const maxFooterInterval = 2 * time.Second
+
 // Wait shows a launch's progress until its run has ended. The error is a *Failure if it has not ended well.
-func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, formatProgress func(web.Status) string) error {
+func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, style ProgressStyle) error {
 	named := l.NameMachinesIn(term.Err)
 	notes := NotePrinter{Out: named}
 	var lastAnswer time.Time
-	printer := &statusPrinter{out: term.Err, notices: named, name: l.Name, nameHosts: l.NameHosts, format: formatProgress}
+	printer := &statusPrinter{out: term.Err, name: l.Name, format: style.Format}
 	printer.findings.Shown = l.ShownFindings()
 	if machines, hasNames := b.(ScriptBackend); hasNames && l.HasClientPerSlot() {
 		printer.attendance.NameMachine = machines.NameMachine
+		printer.script = &scriptPrinter{launch: l, out: term.Err, footer: style.Footer, began: time.Now()}
+	}
+	maxInterval := MaxWaitInterval
+	if style.Footer != nil {
+		maxInterval = maxFooterInterval
+		defer style.Footer.Show()
 	}
 	logs := logReader{launch: l, copyLogs: b.CopyLogs, shown: l.ShownFindings()}
 	for began := time.Now(); ; {
@@ -189,9 +208,12 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 			lastAnswer = time.Now()
 		}
 		if s.Status != nil {
+			mayBeStuck := s.Stage == Running && hasRetried(s.Status) // the printer drops that finding
 			printer.printNotices(s.Status)
 			if s.Stage == Running {
 				logs.printNews(ctx, named, s.Status)
+			}
+			if mayBeStuck {
 				if err := l.pauseIfStuck(ctx, term, b, s.Status); err != nil {
 					return err
 				}
@@ -210,7 +232,7 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, for
 		case s.Status != nil:
 			printer.printProgress(s.Status)
 		}
-		if err := AwaitDelay(ctx, chooseWaitInterval(began)); err != nil {
+		if err := AwaitDelay(ctx, min(chooseWaitInterval(began), maxInterval)); err != nil {
 			return err
 		}
 	}
