@@ -19,6 +19,8 @@ const (
 	reachTimeout = 15 * time.Second
 	// joinTimeout is how long a change watches its new workers. A slower trainer is no failure.
 	joinTimeout = time.Minute
+	// minReportedLoading is how long a prepared script may load before weir says that it waits for it.
+	minReportedLoading = 5 * time.Second
 	// usersReloadDelay lets the nodes read the new users, which they do every second.
 	usersReloadDelay = 2 * time.Second
 	// stopTimeoutSeconds exceeds the time for which a worker finishes its rounds by default.
@@ -101,7 +103,7 @@ func (h *Hosts) startProcesses(ctx context.Context, processes []Process) error {
 
 // awaitWorkers returns when the workers among processes have joined the run, or one process has failed.
 func (h *Hosts) awaitWorkers(ctx context.Context, processes []Process) error {
-	began := time.Now()
+	began, notes := time.Now(), launch.NotePrinter{Out: h.Term.Err}
 	return launch.PollUntil(ctx, func() (bool, error) {
 		in := h.inspectProcesses(ctx, processes)
 		if in.findOutcome() != "" {
@@ -111,8 +113,16 @@ func (h *Hosts) awaitWorkers(ctx context.Context, processes []Process) error {
 			return true, err
 		}
 		status := h.readStatus(ctx, in)
-		isAbsent := slices.ContainsFunc(selectRole(processes, workerRole), func(p Process) bool { return !launch.HasJoined(status, p.ID) })
-		return !isAbsent || time.Since(began) > joinTimeout, nil
+		var loading []string
+		for _, p := range selectRole(processes, workerRole) {
+			if !launch.HasJoined(status, p.ID) {
+				loading = append(loading, p.Machine)
+			}
+		}
+		if h.hasPackage && loading != nil && time.Since(began) > minReportedLoading { // only weir run sends the package
+			notes.PrintNew("the script is loading on " + words.ShortList(loading))
+		}
+		return loading == nil || time.Since(began) > joinTimeout, nil
 	})
 }
 
