@@ -8,7 +8,7 @@ import (
 )
 
 // commonCommands are the commands that weir --help shows. With them it fits a screen of 24 lines.
-var commonCommands = []string{"run", "init", "check", "sim", "sweep", "report", "runs", "config", "data", "up", "status", "stop", "launch"}
+var commonCommands = []string{"run", "init", "check", "sim", "sweep", "report", "runs", "config", "up", "status", "stop", "launch"}
 
 // isHelpForAll reports whether the command line asks for the list of all commands.
 func isHelpForAll(args []string) bool {

@@ -116,7 +116,7 @@ func newParser(term console.Terminal, overrides ...kong.Option) *kong.Kong {
 	options := []kong.Option{
 		kong.Name("weir"),
 		kong.Description("Asynchronous and federated training, simulated or on a cluster.\n\n" +
-			"Start with:\n  weir sim few-sites   # or, in a clone: weir sim configs/quickstart.yaml"),
+			"Start with your own script and weir run, or with:\n  weir sim few-sites   # or, in a clone: weir sim configs/quickstart.yaml"),
 		kong.Writers(term.Out, term.Err),
 		kong.Vars{"version": versionString()},
 		kong.ExplicitGroups(commandGroups),

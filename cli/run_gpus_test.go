@@ -17,7 +17,8 @@ func TestSimulatedMachinesSpreadOverTheGPUs(t *testing.T) {
 		t.Error("a device is listed that no machine gets, or where there is no choice")
 	}
 	cause := errors.New("torch.OutOfMemoryError: CUDA out of memory")
-	if err := explainLackOfMemory(cause, 8, 3); !errors.Is(err, cause) || !strings.Contains(err.Error(), "up to 3 on a GPU: simulate fewer") {
+	err := explainLackOfMemory(cause, 8, 3)
+	if !errors.Is(err, cause) || !strings.Contains(err.Error(), "up to 3 on a GPU: simulate fewer") {
 		t.Errorf("got %v", err)
 	}
 }

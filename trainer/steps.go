@@ -43,7 +43,8 @@ func (p *pool) showPhases() {
 	}
 	for _, s := range statuses {
 		if s.Name == phase.Stalled && p.config.Timeout == 0 {
-			p.warnOnce(finding.New(finding.StalledScript, finding.Evidence{"duration": time.Duration(s.Seconds) * time.Second}).Of(s.Client))
+			evidence := finding.Evidence{"duration": time.Duration(s.Seconds) * time.Second}
+			p.warnOnce(finding.New(finding.StalledScript, evidence).Of(s.Client))
 		}
 	}
 }

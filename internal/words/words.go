@@ -15,8 +15,12 @@ func Count(n int, noun string) string {
 }
 
 // ShortList lists the first three names, and summarises the rest as "and N more".
-func ShortList(names []string) string {
-	const shown = 3
+func ShortList(names []string) string { return listFirst(names, 3) }
+
+// ListMachines is ShortList for the machines that a user has typed, who expects to see all of a few.
+func ListMachines(names []string) string { return listFirst(names, 8) }
+
+func listFirst(names []string, shown int) string {
 	if more := len(names) - shown; more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), more)
 	}

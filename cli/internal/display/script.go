@@ -188,7 +188,7 @@ func (p *ScriptProgress) formatPhases(scripts []phase.Status) string {
 	}
 	var parts []string
 	for _, name := range order {
-		part := fmt.Sprintf("%s: %s", name, words.ShortList(machines[name]))
+		part := fmt.Sprintf("%s: %s", name, words.ListMachines(machines[name]))
 		if name != phase.Training && seconds[name] >= minShownPhase {
 			part += " (" + formatDuration(float64(seconds[name])) + ")"
 		}

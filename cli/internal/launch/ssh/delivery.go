@@ -97,8 +97,11 @@ func (f scriptFetch) fetchPhases(ctx context.Context) error {
 		var out bytes.Buffer
 		var found record.Hosts
 		command := fmt.Sprintf("./weir launch step phases %s --private=%t | head -c 16000000", own[0].ID, f.IsPrivate)
-		if f.hosts.runRemotely(ctx, machine, nil, &out, f.hosts.inDir(command)) != nil || json.Unmarshal(out.Bytes(), &found.Scripts) != nil {
-			return nil
+		if err := f.hosts.runRemotely(ctx, machine, nil, &out, f.hosts.inDir(command)); err != nil {
+			return err
+		}
+		if err := json.Unmarshal(out.Bytes(), &found.Scripts); err != nil {
+			return err
 		}
 		mu.Lock()
 		defer mu.Unlock()

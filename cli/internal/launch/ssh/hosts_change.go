@@ -120,7 +120,7 @@ func (h *Hosts) awaitWorkers(ctx context.Context, processes []Process) error {
 			}
 		}
 		if h.hasPackage && loading != nil && time.Since(began) > minReportedLoading { // only weir run sends the package
-			notes.PrintNew("the script is loading on " + words.ShortList(loading))
+			notes.PrintNew("the script is loading on " + words.ListMachines(loading))
 		}
 		return loading == nil || time.Since(began) > joinTimeout, nil
 	})

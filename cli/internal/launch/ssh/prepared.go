@@ -110,7 +110,8 @@ const keepFirstGPU = `g=${CUDA_VISIBLE_DEVICES-0}; export CUDA_VISIBLE_DEVICES="
 // batch depends on their number.
 func (s *backend) assignsGPUs(worker string) bool {
 	isDevice := func(flag string) bool { return strings.HasPrefix(flag, "--device=") }
-	return slices.ContainsFunc(s.listHostProcesses(), func(p Process) bool { return p.ID == worker && slices.ContainsFunc(p.Flags, isDevice) })
+	hasDevices := func(p Process) bool { return p.ID == worker && slices.ContainsFunc(p.Flags, isDevice) }
+	return slices.ContainsFunc(s.listHostProcesses(), hasDevices)
 }
 
 // RunAlone implements launch.ScriptBackend.

@@ -80,7 +80,8 @@ func (s *backend) CountParameters(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	var out launch.LimitedBuffer
-	command := trainer.TrialVariable + " ./weir launch step parameters " + freshProject + "/" + record.ConfigFile + "; s=$?; rm -rf " + freshFolder + "; exit $s"
+	command := trainer.TrialVariable + " ./weir launch step parameters " + freshProject + "/" + record.ConfigFile +
+		"; s=$?; rm -rf " + freshFolder + "; exit $s"
 	if err := h.runAfterSetup(ctx, machine, &out, h.inDir(command)); err != nil {
 		return 0, err
 	}
