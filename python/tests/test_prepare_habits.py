@@ -18,6 +18,7 @@ import weir
 from weir._prepared.average import find_averages
 from weir._prepared.boundaries import Boundaries
 from weir._prepared.data import SiteBatches
+from weir._prepared.loop import _check_arguments
 from weir._prepared.numbering import DrySteps, choose_steps, rank_step
 from weir._protocol.notices import UnsupportedError
 
@@ -289,3 +290,9 @@ for epoch in loader.epochs(4):
 """
     ended, found = simulate(tmp_path, source)
     assert found == kinds and ended.returncode == 0, ended.stderr
+
+
+@pytest.mark.parametrize("optimizers", [[], [range(3)]])
+def test_the_refusal_of_a_script_without_an_optimiser_begins_with_that(optimizers):
+    with pytest.raises(UnsupportedError, match=r"^weir\.prepare has no optimiser.*optim\.SGD"):
+        _check_arguments(torch.nn.Linear(1, 1), optimizers, [])

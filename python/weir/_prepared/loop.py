@@ -213,12 +213,16 @@ def _describe_batches(loader: Any) -> dict[str, Any]:
 
 
 def _check_arguments(model: Any, optimizers: Sequence[Any], schedulers: Sequence[Any]) -> None:
-    are_optimizers = optimizers and all(hasattr(o, "param_groups") for o in optimizers)
-    if not (hasattr(model, "named_parameters") and are_optimizers):
+    order = (
+        "weir.prepare takes the torch module, its optimiser, the loader and the schedulers, in "
+        "this order. For several modules or optimisers, pass lists"
+    )
+    if not hasattr(model, "named_parameters"):
+        raise UnsupportedError(order)
+    if not (optimizers and all(hasattr(o, "param_groups") for o in optimizers)):
         raise UnsupportedError(
-            "weir.prepare takes the torch module, its optimiser, the loader and the schedulers, in "
-            "this order. For several modules or optimisers, pass lists. A script that updates "
-            "its weights by hand needs an optimiser, such as torch.optim.SGD"
+            "weir.prepare has no optimiser as its second argument: if the script updates its "
+            f"weights by hand, let torch.optim.SGD do that. {order}"
         )
     for parameter_name, parameter in model.named_parameters():
         if torch.nn.parameter.is_lazy(parameter):
