@@ -296,3 +296,23 @@ for epoch in loader.epochs(4):
 def test_the_refusal_of_a_script_without_an_optimiser_begins_with_that(optimizers):
     with pytest.raises(UnsupportedError, match=r"^weir\.prepare has no optimiser.*optim\.SGD"):
         _check_arguments(torch.nn.Linear(1, 1), optimizers, [])
+
+
+@pytest.mark.parametrize(
+    "body, every, words",
+    [
+        ("train(batch); model.eval()", 0, "after most steps"),
+        pytest.param("model.eval(); model.train(); train(batch)", 0, None, marks=full),
+        pytest.param(
+            "train(batch); model.train(count % 7 != 6)", 25, "a multiple of 25", marks=full
+        ),
+    ],
+)
+def test_a_validation_within_a_round_gets_the_advice_for_its_loop(tmp_path, body, every, words):
+    source = f"""
+for count, _ in enumerate(weir.prepare(model, optimizer).range(60, every={every})):
+    batch = torch.randn(2, 4)
+    {body}
+"""
+    ended, kinds = simulate(tmp_path, source)
+    assert kinds == ["own_model"] * bool(words) and (words or "") in ended.stderr, ended.stderr

@@ -6,7 +6,7 @@ import contextlib
 import functools
 import importlib
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from typing import Any
 
@@ -21,10 +21,24 @@ from weir.cycle import fingerprint_batch
 
 _FINGERPRINT_BATCHES = 3  # one batch of a small data set may agree by chance
 
-OWN_MODEL_ADVICE = (
-    "If it does so every N steps, pass every=N to loader.epochs, loader.range or loader.steps, and "
-    "go by their numbers, as with `global_step = loader.step + 1`"
+_EVERY_STEP_ADVICE = (
+    "It does so after most steps: do it only every N steps, and pass every=N to the loop. If one "
+    "batch is all of the data, prepare the loader [batch], and loop with loader.epochs"
 )
+
+
+def advise_on_own_model(intervals: Sequence[int]) -> str:
+    """Returns how a script gets the global model, given the `every` of its loop."""
+    if not intervals:
+        return (
+            "If it does so every N steps, pass every=N to loader.epochs, loader.range or "
+            "loader.steps, and go by their numbers, as with `global_step = loader.step + 1`"
+        )
+    return (
+        "The model is the global one where loader.step or loader.step + 1 is a multiple of "
+        f"{intervals[0]}, and in the run's last iteration. Go by loader.step, which continues "
+        "across epochs, and not by the batch's index or a counter of the script"
+    )
 
 
 class FirstBatches:
@@ -71,38 +85,49 @@ class FirstBatches:
 class OwnModelWatch:
     """Notices a script that validates or saves within a round, where the model is its own."""
 
-    def __init__(self, model: Any, hooks: ExitStack) -> None:
-        self._is_in_step = self._has_evaluated = False
-        self._plain_steps = self._evaluating_steps = 0
+    def __init__(self, model: Any, count_steps: Callable[[], int], hooks: ExitStack) -> None:
+        self.intervals: Sequence[int] = ()
+        """The `every` of the script's loop."""
+        self._count_steps, self._steps_before = count_steps, 0
+        self._is_in_step = self._has_evaluated = self._has_evaluated_update = False
+        self._plain_steps = self._evaluating_steps = self._evaluated_updates = 0
         self._written: list[str] = []
         self._named: set[str] = set()
         self._install_hooks(model, hooks)
 
     def begin_step(self) -> None:
         """Runs before an iteration that has an effect."""
-        self._is_in_step, self._has_evaluated = True, False
+        self._is_in_step, self._steps_before = True, self._count_steps()
+        self._has_evaluated = self._has_evaluated_update = False
 
     @check
     def end_step(self) -> None:
         """Runs after that iteration."""
         self._is_in_step, written, self._written = False, self._written, []
-        # A script that evaluates in most steps, as for pseudo-labels, does not validate there.
+        advice, differ = (
+            advise_on_own_model(self.intervals),
+            "so its metrics differ between the machines",
+        )
+        self._evaluated_updates += self._has_evaluated_update
+        # A script that evaluates before most steps, as for pseudo-labels, does not validate there.
         if not self._has_evaluated:
             self._plain_steps += 1
         elif self._plain_steps > 2 * self._evaluating_steps + 2:
-            self._warn("validates", "so its metrics differ between the machines")
+            self._warn("validates", differ, advice)
+        elif self._evaluated_updates > self._plain_steps + 2:
+            self._warn("validates", differ, _EVERY_STEP_ADVICE)
         self._evaluating_steps += self._has_evaluated
         for path in filter(os.path.isfile, written):
             if os.path.getsize(path) >= self._min_model_bytes:
-                self._warn("saves", f"so {os.path.basename(path)} holds no global model")
+                self._warn("saves", f"so {os.path.basename(path)} holds no global model", advice)
 
-    def _warn(self, action: str, consequence: str) -> None:
+    def _warn(self, action: str, consequence: str, advice: str) -> None:
         if action not in self._named:
             self._named.add(action)
             warn(
                 "own_model",
                 f"the script {action} within a round, where the model is this machine's own, "
-                f"{consequence}. {OWN_MODEL_ADVICE}",
+                f"{consequence}. {advice}",
                 action,
             )
 
@@ -114,7 +139,9 @@ class OwnModelWatch:
         roots = {id(m) for m in (model, *(model.children() if is_container else ()))}
 
         def note_mode(module: Any, mode: bool = True) -> None:
-            self._has_evaluated |= not mode and id(module) in roots
+            if not mode and id(module) in roots:
+                self._has_evaluated = True
+                self._has_evaluated_update = self._count_steps() > self._steps_before
 
         self._wrap(torch.nn.Module, "train", note_mode, hooks)
         for module, name in _NATIVE_WRITERS.items():

@@ -60,7 +60,9 @@ class Loop:
         self.schedulers = TimelineSchedulers(optimizers, given)
         self.averages = find_averages(model, ema)
         self.timeline = Timeline(site, model, self.schedulers, self.batches, self.averages)
-        self.own_model = OwnModelWatch(model, self.timeline.hooks)
+        self.own_model = OwnModelWatch(
+            model, lambda: self.timeline.steps.count, self.timeline.hooks
+        )
         if self.is_counted:
             self.schedulers.adopt_later_scheduler()
 
@@ -75,6 +77,7 @@ class Loop:
     ) -> None:
         """Describes the script to weir. `frame` has the variables that `keep` names."""
         keep = [*own_state, *adapt_kept(self._keep, frame)]
+        self.own_model.intervals = boundaries.intervals
         self.timeline.start(
             boundaries,
             self._data,

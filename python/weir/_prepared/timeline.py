@@ -18,7 +18,7 @@ import torch
 from weir._prepared.average import MovingAverage
 from weir._prepared.boundaries import Boundaries
 from weir._prepared.data import SiteBatches
-from weir._prepared.habits import OWN_MODEL_ADVICE
+from weir._prepared.habits import advise_on_own_model
 from weir._prepared.placement import Placement
 from weir._prepared.rate_factor import RateFactor, has_usual_rate
 from weir._prepared.requests import Request, TimelineRequests
@@ -244,7 +244,8 @@ class Timeline:
             warn(
                 "metrics_of_own_model",
                 "loader.report is ignored within an epoch, where the model is this machine's own: "
-                f"call it after the loop over the batches. {OWN_MODEL_ADVICE}",
+                "call it after the loop over the batches. "
+                + advise_on_own_model(self.boundaries.intervals),
             )
 
     def end_training(self) -> None:
