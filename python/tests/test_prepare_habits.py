@@ -316,3 +316,21 @@ for count, _ in enumerate(weir.prepare(model, optimizer).range(60, every={every}
 """
     ended, kinds = simulate(tmp_path, source)
     assert kinds == ["own_model"] * bool(words) and (words or "") in ended.stderr, ended.stderr
+
+
+@pytest.mark.parametrize("every", [25, pytest.param(59, marks=full), pytest.param(20, marks=full)])
+def test_with_every_the_batchs_number_and_the_last_one_see_the_global_model(tmp_path, every):
+    source = f"""
+loader = weir.prepare(model, optimizer, loader)
+for epoch in loader.epochs(1, every={every}):
+    for batch in loader:
+        train(batch)
+        if (loader.batch + 1) % {every} < 2 or loader.batch + 1 == len(loader):
+            model.eval()
+            print(loader.batch, model.weight.tolist(), file=open(f"{{loader.machine}}.txt", "a"))
+"""
+    ended, kinds = simulate(tmp_path, source)
+    assert ended.returncode == 0 and not kinds, ended.stderr
+    first, second = ((tmp_path / f"{machine}.txt").read_text() for machine in range(2))
+    due = [n for n in range(60) if (n + 1) % every < 2 or n == 59]
+    assert first == second and [int(line.split()[0]) for line in first.splitlines()] == due

@@ -33,6 +33,7 @@ class EpochLoop:
         self.awaits_batches = self._has_left_epoch = False
         self._taken = 0  # batches in this epoch
         self._dry_number: int | None = None  # of the iteration that begins the epoch
+        self._dry_size = 0  # the batches of the last dry iteration
         self._open_step: tuple[int, int] | None = None  # the counts of steps and batches before it
 
     def run(self, frame: FrameType) -> Iterator[int]:
@@ -111,10 +112,12 @@ class EpochLoop:
         loop, timeline, placement = self._loop, self._timeline, self._placement
         timeline.begin_step()
         is_dry, first = timeline.steps.is_dry, placement.cursor.batch
-        if is_dry and timeline.is_last_step and self._is_multiple(timeline.position):
+        if is_dry and timeline.is_last_step and self._is_dry_before(timeline.position):
             timeline.end_step()  # the validation has iterations of its own
             return
         loop.step = self._choose_number(timeline.position if is_dry else placement.number)
+        if not is_dry and (placement.cursor.usual_size or self._dry_size) == 1:
+            first = max(0, first + loop.step - placement.number)  # so it avoids the dry numbers too
         loop.own_model.begin_step()
         self._open_step = timeline.steps.count, self._taken
         size = yield from self._yield_batches(first)
@@ -191,7 +194,7 @@ class EpochLoop:
     def _yield_validation(self) -> Generator[Any, None, bool]:
         """Yields the dry iterations of a boundary, and returns whether the epoch continues."""
         timeline, position = self._timeline, self._timeline.position
-        if not self._is_multiple(position):
+        if not self._is_dry_before(position):
             return False
         yield from self._yield_dry(position - 1)
         if position >= timeline.boundaries.steps or timeline.is_over:
@@ -207,7 +210,8 @@ class EpochLoop:
         loop, epoch = self._loop, self._timeline.boundaries.epoch
         loop.step = number
         with loop.run_dry_iteration(is_validation=True):
-            yield from self._yield_batches(round(number % epoch * self._placement.unit))
+            first = round(number % epoch * self._placement.unit)
+            self._dry_size = yield from self._yield_batches(first)
 
     def _fetch(self, number: int) -> Any:
         loop = self._loop
@@ -218,12 +222,19 @@ class EpochLoop:
             loop.loader.end_of_dataloader = number == len(loop.loader) - 1
         return batch
 
-    def _is_multiple(self, position: int) -> bool:
-        return bool(self._dry.every) and position > 0 and position % self._dry.every == 0
+    def _is_dry_before(self, position: int) -> bool:
+        """Returns whether a boundary begins with a dry iteration for the step before it."""
+        if not self._dry.every or position == 0:
+            return False
+        rest = position % self._dry.every
+        # With a rest of 1, the run's last number has had its iteration at the last multiple.
+        return rest == 0 or (rest > 1 and position == self._timeline.boundaries.steps)
 
     def _choose_number(self, number: int) -> int:
         """Keeps a step before its boundary, and off the numbers of dry iterations."""
         timeline = self._timeline
         if not self._dry.every or timeline.boundaries.counts_batches:
             return self._dry.avoid(number)
-        return self._dry.avoid(min(number, timeline.boundary - 1))
+        last = timeline.boundaries.steps - 1
+        number = max(0, min(number, timeline.boundary - 1, last - 1))
+        return self._dry._replace(last=last).avoid(number)
