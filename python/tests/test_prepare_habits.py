@@ -112,9 +112,9 @@ torch.manual_seed(0)
 x, model = torch.randn(120, 4), torch.nn.Linear(4, 1)
 optimizer = torch.optim.SGD(model.parameters(), 0.05)
 loader = DataLoader(x, 2, shuffle=True)
-def train(batch):
+def train(batch, noise=0):
     optimizer.zero_grad()
-    (model(batch) - 1).square().mean().backward()
+    (model(batch) - 1 - (noise and torch.randn(1))).square().mean().backward()
     optimizer.step()
 """
 
@@ -272,7 +272,27 @@ for epoch in loader.epochs(4):
             last = number
 """
     ended, kinds = simulate(tmp_path, source)
-    assert kinds == ["accumulation_by_distance"], ended.stderr
+    assert ended.returncode == 0 and not kinds, ended.stderr
+
+
+@pytest.mark.parametrize("rate", ["0.05", pytest.param("0.05 / (1 + number / 99)", marks=full)])
+def test_a_script_that_steps_by_the_distance_of_batches_keeps_its_steps_size(tmp_path, rate):
+    source = f"""
+loader, last, size, sizes = weir.prepare(model, optimizer, loader), -1, 0, []
+for epoch in loader.epochs(10):
+    for batch in loader:
+        number, size, before = loader.batch + 60 * epoch, size + 1, model.bias.item()
+        optimizer.param_groups[0]["lr"] = {rate}
+        if number - last >= 3:
+            train(batch, noise=1)
+            sizes += [size] * (model.bias.item() != before)
+            last, size = number, 0
+torch.save(sizes, f"{{loader.machine}}.pt")
+"""
+    ended, kinds = simulate(tmp_path, source)
+    assert ended.returncode == 0 and not kinds, ended.stderr
+    sizes = torch.load(tmp_path / "0.pt")
+    assert len(sizes) < 190 and len(sizes) - sizes.count(3) <= 2, sizes
 
 
 @full

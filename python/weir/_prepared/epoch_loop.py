@@ -10,7 +10,7 @@ from weir._prepared.boundaries import Boundaries
 from weir._prepared.epoch_placement import EpochPlacement
 from weir._prepared.loop import Loop, check_numbers, require_work
 from weir._prepared.numbering import DrySteps
-from weir._protocol.notices import UnsupportedError, warn
+from weir._protocol.notices import UnsupportedError
 
 
 class EpochLoop:
@@ -110,8 +110,13 @@ class EpochLoop:
 
     def _yield_step(self) -> Iterator[Any]:
         loop, timeline, placement = self._loop, self._timeline, self._placement
+        before = placement.cursor.batch
         timeline.begin_step()
         is_dry, first = timeline.steps.is_dry, placement.cursor.batch
+        has_skipped = not is_dry and first > before
+        if has_skipped and placement.cursor.goes_by_distance:
+            yield from self._yield_skipped_end()
+            loop.schedulers.begin_iteration()
         if is_dry and timeline.is_last_step and self._is_dry_before(timeline.position):
             timeline.end_step()  # the validation has iterations of its own
             return
@@ -121,6 +126,8 @@ class EpochLoop:
         loop.own_model.begin_step()
         self._open_step = timeline.steps.count, self._taken
         size = yield from self._yield_batches(first)
+        if has_skipped and loop.is_batch_told and size == 1 < placement.cursor.size:
+            placement.cursor.goes_by_distance = True
         self._end_iteration(size)
         if not is_dry:
             if loop.schedulers.own_rates.needs_trial and placement.cursor.can_skip:
@@ -168,17 +175,26 @@ class EpochLoop:
         with loop.schedulers.own_rates.run_trial(), loop.run_dry_iteration(is_validation=False):
             if (yield from self._yield_batches(first)) != size:
                 loop.schedulers.own_rates.skip_trial()
-                warn(
-                    "accumulation_by_distance",
-                    "the script decides when to step by the distance between two values of "
-                    "loader.batch, which skips numbers: count the accumulated batches yourself, "
-                    "as with enumerate",
-                )
+                self._placement.cursor.goes_by_distance = True
+
+    def _yield_skipped_end(self) -> Iterator[Any]:
+        """Yields the last skipped batch without effect, so that the script measures from there."""
+        loop, cursor = self._loop, self._placement.cursor
+        if cursor.size == 1:  # the next step has its size at any distance
+            return
+        for average in loop.averages:
+            average.observe()
+        loop.step = self._choose_number(self._placement.number - 1)
+        with loop.run_dry_iteration(is_validation=False):
+            yield self._fetch(cursor.batch - 1)
 
     def _yield_rest(self) -> Iterator[Any]:
         """Yields the batches of an epoch that do not fill a step. The script decides their fate."""
         loop, placement = self._loop, self._placement
-        count, before = placement.skip_to_rest(), self._timeline.steps.count
+        end, count = placement.cursor.batch, placement.skip_to_rest()
+        if placement.cursor.goes_by_distance and placement.cursor.batch > end:
+            yield from self._yield_skipped_end()
+        before = self._timeline.steps.count
         if not loop.needs_whole_length:  # a script may step where its own count reaches the length
             loop.taken_batches = self._taken + count
         if count:

@@ -47,6 +47,8 @@ class Cursor:
     """Those whose end this machine has missed, before it had ended one."""
     estimated_steps: int = 0
     """The steps that it has counted for them."""
+    goes_by_distance: bool = False
+    """Whether the script steps when `loader.batch` is far enough from that of its last step."""
 
     @property
     def size(self) -> int:
@@ -267,6 +269,8 @@ class EpochPlacement(Placement):
             self._planned = deque([self.number - 1] * max(1, count))
         elif cursor.can_skip:
             steps = range(self.number + start, self.number + max(end, start + 1))
+            if cursor.goes_by_distance:  # each skip costs such a script a batch
+                steps = steps[max(0, len(steps) - count) // 2 :][: max(1, count)]
             self._planned = deque(self._dry.choose(steps, max(1, count)))
 
     def _skip_epochs(self, epoch: int) -> None:
