@@ -354,3 +354,28 @@ for epoch in loader.epochs(1, every={every}):
     first, second = ((tmp_path / f"{machine}.txt").read_text() for machine in range(2))
     due = [n for n in range(60) if (n + 1) % every < 2 or n == 59]
     assert first == second and [int(line.split()[0]) for line in first.splitlines()] == due
+
+
+@pytest.mark.parametrize(
+    "second",
+    [
+        "(loader := weir.prepare(model, optimizer, loader)).epochs(2)",
+        pytest.param("loader.epochs(2)", marks=full),
+    ],
+)
+def test_a_second_stage_trains_alone_and_is_named(tmp_path, second):
+    source = f"""
+loader = weir.prepare(model, optimizer, loader)
+for epoch in loader.epochs(1):
+    for batch in loader:
+        train(batch)
+numbers = []
+for epoch in {second}:
+    for batch in loader:
+        numbers.append(loader.step)
+        train(batch)
+torch.save(numbers, f"{{loader.machine}}.pt")
+"""
+    ended, kinds = simulate(tmp_path, source)
+    assert kinds == ["training_after_run"], ended.stderr
+    assert all(torch.load(tmp_path / f"{machine}.pt") == list(range(120)) for machine in range(2))

@@ -44,12 +44,12 @@ def prepare(
         The loader to train from.
 
     """
-    if not is_in_run():
+    if Site.ended_client is not None or not is_in_run():  # a second stage trains alone
         return Loader(loader, None, optimizer)
     site = Site()  # first, so that weir learns of any error
     from weir._prepared.loop import Loop
 
-    return Loader(loader, Loop(site, model, optimizer, loader, schedulers, keep, ema))
+    return Loader(loader, Loop(site, model, optimizer, loader, schedulers, keep, ema), optimizer)
 
 
 class Loader:
@@ -75,7 +75,10 @@ class Loader:
             optimizer: The optimisers of a script that trains alone.
 
         """
-        self._loader, self._loop, self._alone = loader, loop, AloneLoop(loader, optimizer)
+        self._loader, self._loop = loader, loop
+        self._alone = AloneLoop(
+            loader, optimizer, loop.site.client if loop else Site.ended_client or 0
+        )
         self._epochs: EpochLoop | Loop080 | None = None
 
     def epochs(self, count: int, stop: int | None = None, *, every: int = 0) -> Iterator[int]:
@@ -90,7 +93,7 @@ class Loader:
                 has in `range`, on the numbers in `step`.
 
         """
-        numbers, loop, frame = _to_range(count, stop), self._loop, sys._getframe(1)
+        numbers, loop, frame = _to_range(count, stop), self._begin_loop(), sys._getframe(1)
         if loop is None:
             return self._alone.run_epochs(numbers)
         from weir._prepared.epoch_loop import EpochLoop
@@ -117,7 +120,7 @@ class Loader:
                 and the optimiser's step has no effect. These numbers are never skipped.
 
         """
-        numbers, loop = _to_range(start, stop), self._loop
+        numbers, loop = _to_range(start, stop), self._begin_loop()
         if loop is None:
             return self._alone.run_steps(numbers)
         from weir._prepared.step_loop import StepLoop
@@ -138,7 +141,7 @@ class Loader:
             every: The steps between two validations, as for `range`.
 
         """
-        numbers, loop, frame = _to_range(count, stop), self._loop, sys._getframe(1)
+        numbers, loop, frame = _to_range(count, stop), self._begin_loop(), sys._getframe(1)
         if loop is None:
             return _add_batches(self._alone.run_steps(numbers), _repeat(self._alone))
         from weir._prepared.loop080 import Loop080
@@ -163,6 +166,12 @@ class Loader:
         given = ((name, value) for name, value in metrics.items() if value is not None)
         numbers = {name: float(x.detach() if hasattr(x, "detach") else x) for name, x in given}
         (self._alone.record if self._loop is None else self._loop.timeline).report(numbers)
+
+    def _begin_loop(self) -> Loop | None:
+        """Returns the script's part in the run. A loop that follows the run's end trains alone."""
+        if self._loop is not None and self._loop.timeline.has_ended:
+            self._loop = None
+        return self._loop
 
     def __iter__(self) -> Iterator[Any]:
         if self._loop is None:

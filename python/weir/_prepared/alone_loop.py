@@ -12,11 +12,10 @@ from weir._prepared.alone import AloneRecord
 class AloneLoop:
     """Yields what the script's own `range` and loader would, and knows their numbers."""
 
-    machine = 0
-
-    def __init__(self, loader: Any, optimizer: Any) -> None:
+    def __init__(self, loader: Any, optimizer: Any, machine: int = 0) -> None:
         self.record = AloneRecord()
         self.step = self.batch = 0
+        self.machine = machine
         self._loader = loader
         self._optimizer = optimizer[-1] if isinstance(optimizer, list | tuple) else optimizer
         self._counter: Any = None  # of the optimiser's steps, within the epochs

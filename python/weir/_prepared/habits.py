@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import importlib
+import itertools
 import os
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
@@ -12,6 +13,7 @@ from typing import Any
 
 import torch
 from torch.nn.modules.module import register_module_forward_pre_hook
+from torch.optim.optimizer import register_optimizer_step_pre_hook
 
 from weir._protocol.checks import check
 from weir._protocol.notices import warn
@@ -20,6 +22,7 @@ from weir._torch.tracing import is_compiling, is_tracing
 from weir.cycle import fingerprint_batch
 
 _FINGERPRINT_BATCHES = 3  # one batch of a small data set may agree by chance
+_MIN_STAGE_STEPS = 10  # fewer may fit a temperature, or time a step
 
 _EVERY_STEP_ADVICE = (
     "It does so after most steps: do it only every N steps, and pass every=N to the loop. If one "
@@ -80,6 +83,25 @@ class FirstBatches:
         if tensors := [x for x in inputs if type(x) is torch.Tensor]:
             self.stop_watching()
             self.add(tensors)
+
+
+@check
+def watch_later_training(send_findings: Callable[[], None]) -> None:
+    """Names a second stage of training, which follows the end of the run."""
+    steps = itertools.count(1)
+
+    @check
+    def count_step(*_: Any) -> None:
+        if next(steps) == _MIN_STAGE_STEPS:
+            warn(
+                "training_after_run",
+                "the script trains again after its first loop has ended the run. Each machine "
+                "does that alone, so it is no faster, and weir's model files do not have it: use "
+                "the script's own checkpoint. To share several stages, use weir.join",
+            )
+            send_findings()
+
+    register_optimizer_step_pre_hook(count_step)
 
 
 class OwnModelWatch:

@@ -26,11 +26,16 @@ class Site(Handshake):
     """One client of a run, from the call of `prepare` on."""
 
     exit_handler: _PreparedExit
+    ended_client: int | None = None
+    """The client of this process, once its script has ended the run's training."""
     _has_joined = False
 
     def __init__(self) -> None:
         if Site._has_joined:
-            raise UnsupportedError("weir.prepare was called twice: for stages, use weir.join")
+            raise UnsupportedError(
+                "weir.prepare was called twice: pass lists of all models and optimisers to one "
+                "call. For stages, use weir.join"
+            )
         Site._has_joined = True
         launch = start_process("")
         group = find_process_group()
@@ -55,6 +60,7 @@ class Site(Handshake):
 
     def record_end(self, *, is_complete: bool) -> None:
         """Tells weir whether the script has seen every validation, and so has the best files."""
+        Site.ended_client = self.client
         self._result |= {"complete": is_complete, "validation_seconds": self.turn.held_seconds}
         self._write_result()
 

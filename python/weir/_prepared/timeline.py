@@ -18,7 +18,7 @@ import torch
 from weir._prepared.average import MovingAverage
 from weir._prepared.boundaries import Boundaries
 from weir._prepared.data import SiteBatches
-from weir._prepared.habits import advise_on_own_model
+from weir._prepared.habits import advise_on_own_model, watch_later_training
 from weir._prepared.placement import Placement
 from weir._prepared.rate_factor import RateFactor, has_usual_rate
 from weir._prepared.requests import Request, TimelineRequests
@@ -263,6 +263,7 @@ class Timeline:
         is_complete = not (self._validations.has_missed or self._has_lost_variables)
         self._site.record_end(is_complete=is_complete)
         self._site.turn.acquire()
+        watch_later_training(self._site.connection.send_findings)
 
     # What ExitHandler and Kept need.
 
