@@ -379,3 +379,19 @@ torch.save(numbers, f"{{loader.machine}}.pt")
     ended, kinds = simulate(tmp_path, source)
     assert kinds == ["training_after_run"], ended.stderr
     assert all(torch.load(tmp_path / f"{machine}.pt") == list(range(120)) for machine in range(2))
+
+
+def test_a_thread_that_reads_ahead_is_refused_at_the_first_step(tmp_path):
+    source = """
+import queue, threading, time
+loader, batches = weir.prepare(model, optimizer, loader), queue.Queue(2)
+for epoch in loader.epochs(2):
+    threading.Thread(target=lambda: [batches.put(b) for b in loader], daemon=True).start()
+    while not batches.full():
+        time.sleep(0.01)
+    train(batches.get())
+    open("trained", "w")
+"""
+    ended, _ = simulate(tmp_path, source)
+    assert ended.returncode == 1 and "a thread reads the loader ahead" in ended.stderr, ended.stderr
+    assert not (tmp_path / "trained").exists()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Generator, Iterator
 from types import FrameType
 from typing import Any
@@ -33,6 +34,7 @@ class EpochLoop:
         self.awaits_batches = self._has_left_epoch = False
         self._taken = 0  # batches in this epoch
         self._dry_number: int | None = None  # of the iteration that begins the epoch
+        self._thread = threading.current_thread()  # that trains
         self._dry_size = 0  # the batches of the last dry iteration
         self._open_step: tuple[int, int] | None = None  # the counts of steps and batches before it
 
@@ -159,6 +161,10 @@ class EpochLoop:
                     "weir.prepare: the optimiser has taken no step in a whole epoch: pass the "
                     "optimiser that the loop steps"
                 )
+            if size == 1 and before == 0 and self._is_read_ahead():
+                steps.on_step = (
+                    _refuse_reader  # an error in the reader would leave the loop waiting
+                )
             if size and first + size >= length and self._loop.is_batch_told:
                 break  # a script that goes by these numbers would wait for a larger one
             number = min(first + size, length - 1)
@@ -169,6 +175,13 @@ class EpochLoop:
             yield self._fetch(number)
             size += 1
         return size
+
+    def _is_read_ahead(self) -> bool:
+        """Returns whether another thread wants the second batch before any backward pass."""
+        if threading.current_thread() is self._thread:
+            return False
+        groups = (g for o in self._loop.schedulers.optimizers for g in o.param_groups)
+        return all(p.grad is None for group in groups for p in group["params"])
 
     def _yield_trial(self, first: int, size: int) -> Iterator[Any]:
         loop = self._loop
@@ -254,3 +267,11 @@ class EpochLoop:
         last = timeline.boundaries.steps - 1
         number = max(0, min(number, timeline.boundary - 1, last - 1))
         return self._dry._replace(last=last).avoid(number)
+
+
+def _refuse_reader() -> None:
+    raise UnsupportedError(
+        "weir.prepare: a thread reads the loader ahead, so weir would exchange the model amid a "
+        "step: remove that reader, and let the DataLoader's num_workers read ahead. Or give "
+        "prepare a wrapper with a length that does the reading"
+    )
