@@ -44,7 +44,9 @@ def prepare(
         The loader to train from.
 
     """
-    if Site.ended_client is not None or not is_in_run():  # a second stage trains alone
+    if Site.ended_client is not None:  # a second stage, which may pass the first one's loader
+        return Loader(loader._loader if isinstance(loader, Loader) else loader, None, optimizer)
+    if not is_in_run():
         return Loader(loader, None, optimizer)
     site = Site()  # first, so that weir learns of any error
     from weir._prepared.loop import Loop
