@@ -1,5 +1,6 @@
 """What weir.prepare follows, names and refuses. conformance/habits.py crosses the served habits."""
 
+import itertools
 import json
 import random
 import subprocess
@@ -17,10 +18,10 @@ from torch.utils.data import DataLoader
 import weir
 from weir._prepared.average import find_averages
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import SiteBatches
+from weir._prepared.data import SiteBatches, rewind_batches
 from weir._prepared.loop import _check_arguments
 from weir._prepared.numbering import DrySteps, choose_steps, rank_step
-from weir._protocol.notices import UnsupportedError
+from weir._protocol.notices import UnsupportedError, forget_warnings
 
 
 def test_boundaries_of_the_cases_that_go_reads_too():
@@ -62,6 +63,24 @@ def test_sites_spread_over_a_fixed_order_and_continue_in_it():
         return read
 
     assert read_epochs(0) == [0, 1, 2, 3, 4, 5] and read_epochs(1) == [6, 7, 8, 9, 0, 1]
+
+
+def test_only_a_restart_names_a_loader_that_cannot_repeat_its_order(capsys):
+    class Endless:
+        numbers = itertools.count(1)
+
+        def __iter__(self):
+            return itertools.islice(self.numbers, 10)
+
+    batches = SiteBatches(Endless(), 0)
+    next(batches)
+    rewind_batches(batches, batches.state_dict())
+    next(batches)
+    assert not capsys.readouterr().err
+    batches.load_state_dict(batches.state_dict())
+    next(batches)
+    assert "after a restart" in capsys.readouterr().err
+    forget_warnings()
 
 
 def test_an_average_decays_by_the_steps_of_the_script_alone():

@@ -74,6 +74,11 @@ class SiteBatches(Cycle):
         self._script_epoch = state["script_epoch"]
 
 
+def rewind_batches(batches: Cycle, state: Mapping[str, Any]) -> None:
+    """Returns to the position before a dry iteration. It is no restart, so no order is checked."""
+    batches.load_state_dict({**state, "details": state["details"] | {"first_batch": None}})
+
+
 def open_site_batches(loader: Any, site: Site, source: Any = None) -> Cycle:
     """Returns a site's endless batches, by the rules of its run."""
     reader = SiteBatches if site.rules in semantics.COUNTED_SCRIPTS else open_batches

@@ -12,7 +12,7 @@ import torch
 
 from weir._prepared.average import find_averages
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import open_site_batches
+from weir._prepared.data import open_site_batches, rewind_batches
 from weir._prepared.data_description import describe_data
 from weir._prepared.habits import OwnModelWatch
 from weir._prepared.kept import adapt_kept
@@ -135,7 +135,7 @@ class Loop:
         # Several machines skip batches anyway, and going back would start the loader again.
         has_read = (self.batches.epoch, self.batches.position) != (data["epoch"], data["position"])
         if has_read and self.site.welcome["clients"] == 1:
-            self.batches.load_state_dict(data)
+            rewind_batches(self.batches, data)
 
     def restore_buffers(self) -> None:
         """Undoes what a dry iteration's forward passes have done, as to BatchNorm's statistics."""

@@ -17,7 +17,7 @@ import torch
 
 from weir._prepared.average import MovingAverage
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import SiteBatches
+from weir._prepared.data import SiteBatches, rewind_batches
 from weir._prepared.habits import advise_on_own_model, watch_later_training
 from weir._prepared.placement import Placement
 from weir._prepared.rate_factor import RateFactor, has_usual_rate
@@ -435,7 +435,7 @@ class Timeline:
     def _end_dry_step(self) -> None:
         self.steps.is_dry = False
         if self._data_before_dry_step is not None:
-            self._batches.load_state_dict(self._data_before_dry_step)
+            rewind_batches(self._batches, self._data_before_dry_step)
         self._data_before_dry_step = None
 
     def _begin_validation(self) -> None:
