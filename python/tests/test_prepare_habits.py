@@ -1,5 +1,6 @@
 """What weir.prepare follows, names and refuses. conformance/habits.py crosses the served habits."""
 
+import itertools
 import json
 import random
 import subprocess
@@ -17,9 +18,10 @@ from torch.utils.data import DataLoader
 import weir
 from weir._prepared.average import find_averages
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import SiteBatches
+from weir._prepared.data import SiteBatches, rewind_batches
+from weir._prepared.loop import _check_arguments
 from weir._prepared.numbering import DrySteps, choose_steps, rank_step
-from weir._protocol.notices import UnsupportedError
+from weir._protocol.notices import UnsupportedError, forget_warnings
 
 
 def test_boundaries_of_the_cases_that_go_reads_too():
@@ -61,6 +63,24 @@ def test_sites_spread_over_a_fixed_order_and_continue_in_it():
         return read
 
     assert read_epochs(0) == [0, 1, 2, 3, 4, 5] and read_epochs(1) == [6, 7, 8, 9, 0, 1]
+
+
+def test_only_a_restart_names_a_loader_that_cannot_repeat_its_order(capsys):
+    class Endless:
+        numbers = itertools.count(1)
+
+        def __iter__(self):
+            return itertools.islice(self.numbers, 10)
+
+    batches = SiteBatches(Endless(), 0)
+    next(batches)
+    rewind_batches(batches, batches.state_dict())
+    next(batches)
+    assert not capsys.readouterr().err
+    batches.load_state_dict(batches.state_dict())
+    next(batches)
+    assert "after a restart" in capsys.readouterr().err
+    forget_warnings()
 
 
 def test_an_average_decays_by_the_steps_of_the_script_alone():
@@ -111,9 +131,9 @@ torch.manual_seed(0)
 x, model = torch.randn(120, 4), torch.nn.Linear(4, 1)
 optimizer = torch.optim.SGD(model.parameters(), 0.05)
 loader = DataLoader(x, 2, shuffle=True)
-def train(batch):
+def train(batch, noise=0):
     optimizer.zero_grad()
-    (model(batch) - 1).square().mean().backward()
+    (model(batch) - 1 - (noise and torch.randn(1))).square().mean().backward()
     optimizer.step()
 """
 
@@ -271,7 +291,27 @@ for epoch in loader.epochs(4):
             last = number
 """
     ended, kinds = simulate(tmp_path, source)
-    assert kinds == ["accumulation_by_distance"], ended.stderr
+    assert ended.returncode == 0 and not kinds, ended.stderr
+
+
+@pytest.mark.parametrize("rate", ["0.05", pytest.param("0.05 / (1 + number / 99)", marks=full)])
+def test_a_script_that_steps_by_the_distance_of_batches_keeps_its_steps_size(tmp_path, rate):
+    source = f"""
+loader, last, size, sizes = weir.prepare(model, optimizer, loader), -1, 0, []
+for epoch in loader.epochs(10):
+    for batch in loader:
+        number, size, before = loader.batch + 60 * epoch, size + 1, model.bias.item()
+        optimizer.param_groups[0]["lr"] = {rate}
+        if number - last >= 3:
+            train(batch, noise=1)
+            sizes += [size] * (model.bias.item() != before)
+            last, size = number, 0
+torch.save(sizes, f"{{loader.machine}}.pt")
+"""
+    ended, kinds = simulate(tmp_path, source)
+    assert ended.returncode == 0 and not kinds, ended.stderr
+    sizes = torch.load(tmp_path / "0.pt")
+    assert len(sizes) < 190 and len(sizes) - sizes.count(3) <= 2, sizes
 
 
 @full
@@ -289,3 +329,88 @@ for epoch in loader.epochs(4):
 """
     ended, found = simulate(tmp_path, source)
     assert found == kinds and ended.returncode == 0, ended.stderr
+
+
+@pytest.mark.parametrize("optimizers", [[], [range(3)]])
+def test_the_refusal_of_a_script_without_an_optimiser_begins_with_that(optimizers):
+    with pytest.raises(UnsupportedError, match=r"^weir\.prepare has no optimiser.*optim\.SGD"):
+        _check_arguments(torch.nn.Linear(1, 1), optimizers, [])
+
+
+@pytest.mark.parametrize(
+    "body, every, words",
+    [
+        ("train(batch); model.eval()", 0, "after most steps"),
+        pytest.param("model.eval(); model.train(); train(batch)", 0, None, marks=full),
+        pytest.param(
+            "train(batch); model.train(count % 7 != 6)", 25, "a multiple of 25", marks=full
+        ),
+    ],
+)
+def test_a_validation_within_a_round_gets_the_advice_for_its_loop(tmp_path, body, every, words):
+    source = f"""
+for count, _ in enumerate(weir.prepare(model, optimizer).range(60, every={every})):
+    batch = torch.randn(2, 4)
+    {body}
+"""
+    ended, kinds = simulate(tmp_path, source)
+    assert kinds == ["own_model"] * bool(words) and (words or "") in ended.stderr, ended.stderr
+
+
+@pytest.mark.parametrize("every", [25, pytest.param(59, marks=full), pytest.param(20, marks=full)])
+def test_with_every_the_batchs_number_and_the_last_one_see_the_global_model(tmp_path, every):
+    source = f"""
+loader = weir.prepare(model, optimizer, loader)
+for epoch in loader.epochs(1, every={every}):
+    for batch in loader:
+        train(batch)
+        if (loader.batch + 1) % {every} < 2 or loader.batch + 1 == len(loader):
+            model.eval()
+            print(loader.batch, model.weight.tolist(), file=open(f"{{loader.machine}}.txt", "a"))
+"""
+    ended, kinds = simulate(tmp_path, source)
+    assert ended.returncode == 0 and not kinds, ended.stderr
+    first, second = ((tmp_path / f"{machine}.txt").read_text() for machine in range(2))
+    due = [n for n in range(60) if (n + 1) % every < 2 or n == 59]
+    assert first == second and [int(line.split()[0]) for line in first.splitlines()] == due
+
+
+@pytest.mark.parametrize(
+    "second",
+    [
+        "(loader := weir.prepare(model, optimizer, loader)).epochs(2)",
+        pytest.param("loader.epochs(2)", marks=full),
+    ],
+)
+def test_a_second_stage_trains_alone_and_is_named(tmp_path, second):
+    source = f"""
+loader = weir.prepare(model, optimizer, loader)
+for epoch in loader.epochs(1):
+    for batch in loader:
+        train(batch)
+numbers = []
+for epoch in {second}:
+    for batch in loader:
+        numbers.append(loader.step)
+        train(batch)
+torch.save(numbers, f"{{loader.machine}}.pt")
+"""
+    ended, kinds = simulate(tmp_path, source)
+    assert kinds == ["training_after_run"], ended.stderr
+    assert all(torch.load(tmp_path / f"{machine}.pt") == list(range(120)) for machine in range(2))
+
+
+def test_a_thread_that_reads_ahead_is_refused_at_the_first_step(tmp_path):
+    source = """
+import queue, threading, time
+loader, batches = weir.prepare(model, optimizer, loader), queue.Queue(2)
+for epoch in loader.epochs(2):
+    threading.Thread(target=lambda: [batches.put(b) for b in loader], daemon=True).start()
+    while not batches.full():
+        time.sleep(0.01)
+    train(batches.get())
+    open("trained", "w")
+"""
+    ended, _ = simulate(tmp_path, source)
+    assert ended.returncode == 1 and "a thread reads the loader ahead" in ended.stderr, ended.stderr
+    assert not (tmp_path / "trained").exists()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Generator, Iterator
 from types import FrameType
 from typing import Any
@@ -10,7 +11,7 @@ from weir._prepared.boundaries import Boundaries
 from weir._prepared.epoch_placement import EpochPlacement
 from weir._prepared.loop import Loop, check_numbers, require_work
 from weir._prepared.numbering import DrySteps
-from weir._protocol.notices import UnsupportedError, warn
+from weir._protocol.notices import UnsupportedError
 
 
 class EpochLoop:
@@ -33,6 +34,8 @@ class EpochLoop:
         self.awaits_batches = self._has_left_epoch = False
         self._taken = 0  # batches in this epoch
         self._dry_number: int | None = None  # of the iteration that begins the epoch
+        self._thread = threading.current_thread()  # that trains
+        self._dry_size = 0  # the batches of the last dry iteration
         self._open_step: tuple[int, int] | None = None  # the counts of steps and batches before it
 
     def run(self, frame: FrameType) -> Iterator[int]:
@@ -109,15 +112,24 @@ class EpochLoop:
 
     def _yield_step(self) -> Iterator[Any]:
         loop, timeline, placement = self._loop, self._timeline, self._placement
+        before = placement.cursor.batch
         timeline.begin_step()
         is_dry, first = timeline.steps.is_dry, placement.cursor.batch
-        if is_dry and timeline.is_last_step and self._is_multiple(timeline.position):
+        has_skipped = not is_dry and first > before
+        if has_skipped and placement.cursor.goes_by_distance:
+            yield from self._yield_skipped_end()
+            loop.schedulers.begin_iteration()
+        if is_dry and timeline.is_last_step and self._is_dry_before(timeline.position):
             timeline.end_step()  # the validation has iterations of its own
             return
         loop.step = self._choose_number(timeline.position if is_dry else placement.number)
+        if not is_dry and (placement.cursor.usual_size or self._dry_size) == 1:
+            first = max(0, first + loop.step - placement.number)  # so it avoids the dry numbers too
         loop.own_model.begin_step()
         self._open_step = timeline.steps.count, self._taken
         size = yield from self._yield_batches(first)
+        if has_skipped and loop.is_batch_told and size == 1 < placement.cursor.size:
+            placement.cursor.goes_by_distance = True
         self._end_iteration(size)
         if not is_dry:
             if loop.schedulers.own_rates.needs_trial and placement.cursor.can_skip:
@@ -149,6 +161,10 @@ class EpochLoop:
                     "weir.prepare: the optimiser has taken no step in a whole epoch: pass the "
                     "optimiser that the loop steps"
                 )
+            if size == 1 and before == 0 and self._is_read_ahead():
+                steps.on_step = (
+                    _refuse_reader  # an error in the reader would leave the loop waiting
+                )
             if size and first + size >= length and self._loop.is_batch_told:
                 break  # a script that goes by these numbers would wait for a larger one
             number = min(first + size, length - 1)
@@ -160,22 +176,38 @@ class EpochLoop:
             size += 1
         return size
 
+    def _is_read_ahead(self) -> bool:
+        """Returns whether another thread wants the second batch before any backward pass."""
+        if threading.current_thread() is self._thread:
+            return False
+        groups = (g for o in self._loop.schedulers.optimizers for g in o.param_groups)
+        return all(p.grad is None for group in groups for p in group["params"])
+
     def _yield_trial(self, first: int, size: int) -> Iterator[Any]:
         loop = self._loop
         with loop.schedulers.own_rates.run_trial(), loop.run_dry_iteration(is_validation=False):
             if (yield from self._yield_batches(first)) != size:
                 loop.schedulers.own_rates.skip_trial()
-                warn(
-                    "accumulation_by_distance",
-                    "the script decides when to step by the distance between two values of "
-                    "loader.batch, which skips numbers: count the accumulated batches yourself, "
-                    "as with enumerate",
-                )
+                self._placement.cursor.goes_by_distance = True
+
+    def _yield_skipped_end(self) -> Iterator[Any]:
+        """Yields the last skipped batch without effect, so that the script measures from there."""
+        loop, cursor = self._loop, self._placement.cursor
+        if cursor.size == 1:  # the next step has its size at any distance
+            return
+        for average in loop.averages:
+            average.observe()
+        loop.step = self._choose_number(self._placement.number - 1)
+        with loop.run_dry_iteration(is_validation=False):
+            yield self._fetch(cursor.batch - 1)
 
     def _yield_rest(self) -> Iterator[Any]:
         """Yields the batches of an epoch that do not fill a step. The script decides their fate."""
         loop, placement = self._loop, self._placement
-        count, before = placement.skip_to_rest(), self._timeline.steps.count
+        end, count = placement.cursor.batch, placement.skip_to_rest()
+        if placement.cursor.goes_by_distance and placement.cursor.batch > end:
+            yield from self._yield_skipped_end()
+        before = self._timeline.steps.count
         if not loop.needs_whole_length:  # a script may step where its own count reaches the length
             loop.taken_batches = self._taken + count
         if count:
@@ -191,7 +223,7 @@ class EpochLoop:
     def _yield_validation(self) -> Generator[Any, None, bool]:
         """Yields the dry iterations of a boundary, and returns whether the epoch continues."""
         timeline, position = self._timeline, self._timeline.position
-        if not self._is_multiple(position):
+        if not self._is_dry_before(position):
             return False
         yield from self._yield_dry(position - 1)
         if position >= timeline.boundaries.steps or timeline.is_over:
@@ -207,7 +239,8 @@ class EpochLoop:
         loop, epoch = self._loop, self._timeline.boundaries.epoch
         loop.step = number
         with loop.run_dry_iteration(is_validation=True):
-            yield from self._yield_batches(round(number % epoch * self._placement.unit))
+            first = round(number % epoch * self._placement.unit)
+            self._dry_size = yield from self._yield_batches(first)
 
     def _fetch(self, number: int) -> Any:
         loop = self._loop
@@ -218,12 +251,27 @@ class EpochLoop:
             loop.loader.end_of_dataloader = number == len(loop.loader) - 1
         return batch
 
-    def _is_multiple(self, position: int) -> bool:
-        return bool(self._dry.every) and position > 0 and position % self._dry.every == 0
+    def _is_dry_before(self, position: int) -> bool:
+        """Returns whether a boundary begins with a dry iteration for the step before it."""
+        if not self._dry.every or position == 0:
+            return False
+        rest = position % self._dry.every
+        # With a rest of 1, the run's last number has had its iteration at the last multiple.
+        return rest == 0 or (rest > 1 and position == self._timeline.boundaries.steps)
 
     def _choose_number(self, number: int) -> int:
         """Keeps a step before its boundary, and off the numbers of dry iterations."""
         timeline = self._timeline
         if not self._dry.every or timeline.boundaries.counts_batches:
             return self._dry.avoid(number)
-        return self._dry.avoid(min(number, timeline.boundary - 1))
+        last = timeline.boundaries.steps - 1
+        number = max(0, min(number, timeline.boundary - 1, last - 1))
+        return self._dry._replace(last=last).avoid(number)
+
+
+def _refuse_reader() -> None:
+    raise UnsupportedError(
+        "weir.prepare: a thread reads the loader ahead, so weir would exchange the model amid a "
+        "step: remove that reader, and let the DataLoader's num_workers read ahead. Or give "
+        "prepare a wrapper with a length that does the reading"
+    )

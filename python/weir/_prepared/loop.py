@@ -12,7 +12,7 @@ import torch
 
 from weir._prepared.average import find_averages
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import open_site_batches
+from weir._prepared.data import open_site_batches, rewind_batches
 from weir._prepared.data_description import describe_data
 from weir._prepared.habits import OwnModelWatch
 from weir._prepared.kept import adapt_kept
@@ -60,7 +60,9 @@ class Loop:
         self.schedulers = TimelineSchedulers(optimizers, given)
         self.averages = find_averages(model, ema)
         self.timeline = Timeline(site, model, self.schedulers, self.batches, self.averages)
-        self.own_model = OwnModelWatch(model, self.timeline.hooks)
+        self.own_model = OwnModelWatch(
+            model, lambda: self.timeline.steps.count, self.timeline.hooks
+        )
         if self.is_counted:
             self.schedulers.adopt_later_scheduler()
 
@@ -75,6 +77,7 @@ class Loop:
     ) -> None:
         """Describes the script to weir. `frame` has the variables that `keep` names."""
         keep = [*own_state, *adapt_kept(self._keep, frame)]
+        self.own_model.intervals = boundaries.intervals
         self.timeline.start(
             boundaries,
             self._data,
@@ -132,7 +135,7 @@ class Loop:
         # Several machines skip batches anyway, and going back would start the loader again.
         has_read = (self.batches.epoch, self.batches.position) != (data["epoch"], data["position"])
         if has_read and self.site.welcome["clients"] == 1:
-            self.batches.load_state_dict(data)
+            rewind_batches(self.batches, data)
 
     def restore_buffers(self) -> None:
         """Undoes what a dry iteration's forward passes have done, as to BatchNorm's statistics."""
@@ -213,12 +216,16 @@ def _describe_batches(loader: Any) -> dict[str, Any]:
 
 
 def _check_arguments(model: Any, optimizers: Sequence[Any], schedulers: Sequence[Any]) -> None:
-    are_optimizers = optimizers and all(hasattr(o, "param_groups") for o in optimizers)
-    if not (hasattr(model, "named_parameters") and are_optimizers):
+    order = (
+        "weir.prepare takes the torch module, its optimiser, the loader and the schedulers, in "
+        "this order. For several modules or optimisers, pass lists"
+    )
+    if not hasattr(model, "named_parameters"):
+        raise UnsupportedError(order)
+    if not (optimizers and all(hasattr(o, "param_groups") for o in optimizers)):
         raise UnsupportedError(
-            "weir.prepare takes the torch module, its optimiser, the loader and the schedulers, in "
-            "this order. For several modules or optimisers, pass lists. A script that updates "
-            "its weights by hand needs an optimiser, such as torch.optim.SGD"
+            "weir.prepare has no optimiser as its second argument: if the script updates its "
+            f"weights by hand, let torch.optim.SGD do that. {order}"
         )
     for parameter_name, parameter in model.named_parameters():
         if torch.nn.parameter.is_lazy(parameter):

@@ -17,8 +17,8 @@ import torch
 
 from weir._prepared.average import MovingAverage
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import SiteBatches
-from weir._prepared.habits import OWN_MODEL_ADVICE
+from weir._prepared.data import SiteBatches, rewind_batches
+from weir._prepared.habits import advise_on_own_model, watch_later_training
 from weir._prepared.placement import Placement
 from weir._prepared.rate_factor import RateFactor, has_usual_rate
 from weir._prepared.requests import Request, TimelineRequests
@@ -244,7 +244,8 @@ class Timeline:
             warn(
                 "metrics_of_own_model",
                 "loader.report is ignored within an epoch, where the model is this machine's own: "
-                f"call it after the loop over the batches. {OWN_MODEL_ADVICE}",
+                "call it after the loop over the batches. "
+                + advise_on_own_model(self.boundaries.intervals),
             )
 
     def end_training(self) -> None:
@@ -263,6 +264,7 @@ class Timeline:
         self._site.record_end(is_complete=is_complete)
         self._site.connection.send_phase("saving")
         self._site.turn.acquire()
+        watch_later_training(self._site.connection.send_findings)
 
     # What ExitHandler and Kept need.
 
@@ -434,7 +436,7 @@ class Timeline:
     def _end_dry_step(self) -> None:
         self.steps.is_dry = False
         if self._data_before_dry_step is not None:
-            self._batches.load_state_dict(self._data_before_dry_step)
+            rewind_batches(self._batches, self._data_before_dry_step)
         self._data_before_dry_step = None
 
     def _begin_validation(self) -> None:
