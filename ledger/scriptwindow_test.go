@@ -12,9 +12,9 @@ import (
 
 func startScript(clients int) (*Ledger, *Decision) {
 	l := must(New(Config{
-		Rules: NewestRules, Clients: clients, Concurrency: clients, Staleness: staleness.DefaultConfig(), Selection: selection.DefaultConfig(),
-		Aggregate:   aggregate.Config{Policy: aggregate.FedAvg{}, Memory: aggregate.NoMemory{}, Weights: aggregate.Steps{}},
-		WeighsSteps: true, FollowsScript: true, IsAsynchronous: true,
+		Rules: NewestRules, Clients: clients, Concurrency: clients, Staleness: staleness.DefaultConfig(),
+		Aggregate: aggregate.Config{Policy: aggregate.FedAvg{}, Memory: aggregate.NoMemory{}, Weights: aggregate.Steps{}},
+		Selection: selection.DefaultConfig(), WeighsSteps: true, FollowsScript: true, IsAsynchronous: true,
 	}))
 	for client := range uint32(clients) {
 		l.Apply(Command{Kind: Register, Client: client, Samples: 1})

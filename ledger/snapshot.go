@@ -165,7 +165,8 @@ func (l *Ledger) Restore(snapshot []byte) error {
 		if int(l.windowUpdates[i].Client) >= len(l.clients) {
 			return fmt.Errorf("%w: a buffered update belongs to unknown client %d", ErrSnapshot, l.windowUpdates[i].Client)
 		}
-		if l.synchronous && (l.clientsOwnBlocks() || l.config.IsAsynchronous) && !slices.Contains(l.roundClients, l.windowUpdates[i].Client) {
+		carriesOver := l.clientsOwnBlocks() || l.config.IsAsynchronous
+		if l.synchronous && carriesOver && !slices.Contains(l.roundClients, l.windowUpdates[i].Client) {
 			l.carriedOverUpdateCount++
 		}
 	}

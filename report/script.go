@@ -81,7 +81,8 @@ func (p scriptPage) listFigures() (figures []labelledValue) {
 	if p.machines.Seconds > 0 {
 		figures = append(figures, labelledValue{"Time", chart.Time(p.machines.Seconds), "from the start until the results had arrived"})
 	} else {
-		figures = append(figures, labelledValue{capitalise(p.run.NameClock()), chart.Time(s.VirtualSeconds), "from the first round to the last"})
+		clock := capitalise(p.run.NameClock())
+		figures = append(figures, labelledValue{clock, chart.Time(s.VirtualSeconds), "from the first round to the last"})
 	}
 	figures = append(figures, labelledValue{"Steps", chart.Count(s.Steps), "of the script alone, in " + plural(s.Versions, "round")})
 	if s.Gain != nil {
@@ -93,7 +94,8 @@ func (p scriptPage) listFigures() (figures []labelledValue) {
 // learningSection shows the script's metrics and its training loss along its own timeline.
 func (p scriptPage) learningSection() section {
 	l := p.run
-	x := xAxis{p.nameUnit(), chart.Axis{Label: p.nameUnit(), Zero: true}, func(v record.VersionRow) float64 { return p.positions[v.Version] }}
+	place := func(v record.VersionRow) float64 { return p.positions[v.Version] }
+	x := xAxis{p.nameUnit(), chart.Axis{Label: p.nameUnit(), Zero: true}, place}
 	draw := func(title string, series ...chart.Series) panel {
 		c := chart.LineChart{Label: title + " by " + x.name, X: x.axis, Y: chart.Axis{Label: title}, Series: series}
 		return panel{Title: capitalise(title), Chart: c.SVG()}

@@ -3,6 +3,7 @@
 package hostnames
 
 import (
+	"maps"
 	"regexp"
 	"strconv"
 	"strings"
@@ -69,6 +70,11 @@ func (n Names) nameNumbers(list string) string {
 
 // ReplaceInFinding returns f with machines in its sentence. What the sentence quotes is not weir's, and stays.
 func (n Names) ReplaceInFinding(f finding.Finding) finding.Finding {
+	if _, hasSites := f.Evidence["sites"]; hasSites && len(n.Clients) > 0 { // it would name each machine twice
+		brief := finding.Finding{Kind: f.Kind, Subject: f.Subject, Evidence: maps.Clone(f.Evidence)}
+		delete(brief.Evidence, "sites")
+		f.Text = brief.String()
+	}
 	text := f.String()
 	if before, after, isQuoted := strings.Cut(text, f.Quote); isQuoted && f.Quote != "" {
 		f.Text = n.Replace(before) + f.Quote + n.Replace(after)

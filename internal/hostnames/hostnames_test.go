@@ -1,6 +1,7 @@
 package hostnames
 
 import (
+	"strings"
 	"testing"
 
 	"weir/internal/finding"
@@ -24,6 +25,13 @@ func TestSentencesNameMachines(t *testing.T) {
 		if got != want || names.Replace(got) != got || (Names{}).Replace(text) != text {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestAnAbsentMachineIsNamedOnce(t *testing.T) {
+	f := finding.New(finding.AbsentSites, finding.Evidence{"sites": "worker-0"}).Of(0).WithText()
+	if named := names.ReplaceInFinding(f); !strings.HasSuffix(named.Text, "absent: gpu1") || named.Evidence["sites"] != "worker-0" {
+		t.Errorf("got %+v", named)
 	}
 }
 

@@ -55,7 +55,8 @@ func TestEachCrashIsSaidOnce(t *testing.T) {
 	for _, crashes := range []int{0, 1, 1, 2} {
 		said = append(said, p.TakeNotices(&web.Status{Scripts: []phase.Status{{Client: 1, Crashes: crashes, Reason: "was killed\x1b"}}})...)
 	}
-	if len(said) != 2 || !strings.HasPrefix(said[1], "restart 2 of the script on gpu2, which was killed") || strings.Contains(said[1], "\x1b") {
+	const want = "restart 2 of the script on gpu2, which was killed"
+	if len(said) != 2 || !strings.HasPrefix(said[1], want) || strings.Contains(said[1], "\x1b") {
 		t.Errorf("got %q", said)
 	}
 }

@@ -56,6 +56,9 @@ var withoutEffect = map[string]string{
 	"selection.kind=all":          "it needs every client to train, and then no kind has a choice to make",
 }
 
+// levelsOfPrograms need a program. python/tests/test_gain.py has the effects of those of a prepared script.
+var levelsOfPrograms = []string{"local.overlap", "aggregate.weights=block", "outer.kind=gain", "outer.raise_rate=true"}
+
 // outcome is what a user sees of a run.
 type outcome struct {
 	digest  string // empty if the run was refused
@@ -196,7 +199,7 @@ func requireEffects(t *testing.T, w *way, problemSet string, keys *regexp.Regexp
 			if effect == "" {
 				t.Errorf("%s changes no model, and weir does not name it", c.name)
 			}
-			needsProgram := slices.Contains([]string{"local.overlap", "aggregate.weights=block", "outer.kind=gain", "outer.raise_rate=true"}, c.name)
+			needsProgram := slices.Contains(levelsOfPrograms, c.name)
 			if effect == "refused" && problemSet == builtIn && !needsProgram {
 				t.Errorf("no valid config has %s: extend contexts", c.name)
 			}
