@@ -52,6 +52,9 @@ func (c *Config) derivePreparedDefaults(d impliedDefaults) {
 	} {
 		d.addImpliedSettings(newCause(reason), setting)
 	}
+	if c.Problem.IsAsynchronous() && c.MeasuresGain() {
+		d.addImpliedSettings(newRoutineCause("problem.asynchronous is set"), "local.overlap=auto")
+	}
 }
 
 // checkPrepared refuses the settings that a script's own timeline replaces or contradicts.
@@ -81,7 +84,8 @@ func (c *validator) checkPrepared() {
 	c.require(c.Aggregate.Separation <= 1, "aggregate.separation", "must be unset %s: all machines train", with)
 	c.require(c.Local.StepsBySpeed > 0, c.firstExplicitKey("local.steps", "local.epochs", "local.budget", "local.steps_by_speed"),
 		"must be unset %s, which chooses the length of rounds; local.steps_by_speed limits it", with)
-	c.require(c.Local.Overlap == 0, "local.overlap", "must be 0 %s, which needs the global model at the end of each epoch"+orJoin, with)
+	c.require(c.Local.Overlap == 0 || c.Local.HasAutoOverlap() && script.Asynchronous, overlapKey,
+		"must be 0 %s, which needs the global model at the end of each epoch, or auto with problem.asynchronous", with)
 	c.require(!c.Local.Schedule.Changes(), "local.schedule.kind", "must be constant %s: the script has its own schedule", with)
 	for _, key := range c.changedLocalKeys() {
 		c.require(key == "local.steps_by_speed" || key == "local.epochs", key, "must be unset %s: the script has its own settings", with)

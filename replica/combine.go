@@ -12,6 +12,7 @@ import (
 	"weir/internal/wire"
 	"weir/ledger"
 	"weir/problem"
+	"weir/protocol"
 	"weir/staleness"
 	"weir/vec"
 )
@@ -26,7 +27,7 @@ type Combining struct {
 // Reported stores an update's training report for the aggregation and selection programs. It keeps
 // only the fields that the log also stores, so that a program gets the same input in a simulation
 // and on a cluster.
-func (r *Run[T]) Reported(c *ledger.Command, d *ledger.Decision, from *problem.Report) {
+func (r *Run[T]) Reported(c *ledger.Command, d *ledger.Decision, from *protocol.Report) {
 	if d.Verdict.Decoded() && r.config.Problem.IsPrepared() {
 		scriptTimeline[T]{r}.recordRound(c, from)
 	}

@@ -221,7 +221,7 @@ func (s *State[T]) applyPreAggregatedUpdate(e *Effect, u *FoldedUpdate, last boo
 	if d == nil || d.Commit != nil && !last {
 		return fmt.Errorf("%w: this node's decision on the pre-aggregated update of client %d differs from the leader's", ErrEntry, c.Client)
 	}
-	s.Reported(&c, d, &u.Report.Report)
+	s.Reported(&c, d, &u.Report)
 	if err := s.recordArrival(&c, s.tallyDecision(c.Time, d), &u.Report, int(u.Bytes), u.Checksum); err != nil {
 		return err
 	}

@@ -310,7 +310,7 @@ func (s *State[T]) decideAndRecord(e *Effect, c ledger.Command, report *protocol
 	}
 	d := s.Decide(c, update...)
 	if c.Kind == ledger.Admit && report != nil {
-		s.Reported(&c, d, &report.Report)
+		s.Reported(&c, d, report)
 		if err := s.recordArrival(&c, d, report, totalBytes(update), protocol.Checksum(update...)); err != nil {
 			return err
 		}

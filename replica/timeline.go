@@ -6,6 +6,7 @@ import (
 	"weir/internal/timeline"
 	"weir/ledger"
 	"weir/problem"
+	"weir/protocol"
 	"weir/record"
 	"weir/vec"
 )
@@ -26,11 +27,12 @@ func (s scriptTimeline[T]) isAtBoundary() bool {
 }
 
 // recordRound measures a round whose update the ledger has decoded.
-func (s scriptTimeline[T]) recordRound(c *ledger.Command, report *problem.Report) {
+func (s scriptTimeline[T]) recordRound(c *ledger.Command, report *protocol.Report) {
 	r := s.run
 	plan, _ := r.Journal.Plans.Find(c.Client, c.Seq)
 	round := timeline.Round{
-		Client: c.Client, Steps: report.Steps, Metrics: report.Metrics, Duration: c.Time - plan.Assigned, IsFirst: c.Seq == 1,
+		Client: c.Client, Steps: report.Steps, Metrics: report.Metrics, IsFirst: c.Seq == 1,
+		Duration: c.Time - plan.Assigned + report.Overlapped,
 	}
 	if !r.hasMeasuredSpeed(c.Client) {
 		round.AssumedStep = max(1, r.Fleet.StepTime(c.Client))
@@ -60,11 +62,13 @@ func (s scriptTimeline[T]) planRounds(d *ledger.Decision) {
 		Timeline: t, Position: position, End: r.Ledger.PlannedPosition(), Now: r.Ledger.Standing(d.Assign[0].Client).Assigned,
 		MaxSteps: r.config.Local.StepsBySpeed, StepFactor: r.config.Problem.StepFactor(),
 		MeasuresGain: r.config.MeasuresGain(), RaisesRate: r.config.RaisesRate() && !t.HasFixedRate, Agreement: r.Ledger.Agreement(),
+		Overlaps: r.config.Local.HasAutoOverlap() && r.Problem.CanOverlap,
 	}
 	for _, a := range d.Assign {
 		request.Clients = append(request.Clients, a.Client)
 	}
 	end, steps := planner.Plan(request)
+	overlap := planner.PlanOverlap(request, end, steps)
 	budget := problem.BudgetPosition{Spent: position, Span: end - position}
 	if isKnown {
 		budget.Length = t.Steps
@@ -79,8 +83,12 @@ func (s scriptTimeline[T]) planRounds(d *ledger.Decision) {
 		budget.RateFactor = r.Ledger.PlannedRateFactor()
 	}
 	r.Ledger.PlanVersion(end, budget.Length)
+	early := s.countEarlySteps(request)
+	for i := range steps { // from here on, they are those of the update
+		steps[i] = min(request.MaxSteps, early[i]+steps[i]-overlap[i])
+	}
 	if r.config.Problem.IsAsynchronous() {
-		r.Ledger.PlanWindow(s.planWindow(request, end, steps))
+		r.Ledger.PlanWindow(s.planWindow(request, end, steps, early))
 	}
 	plans := &r.Journal.Plans
 	*plans = append(*plans, make([]RoundPlan, max(0, r.Ledger.Clients()-len(*plans)))...)
@@ -92,15 +100,28 @@ func (s scriptTimeline[T]) planRounds(d *ledger.Decision) {
 		budget.Pace = float64(budget.Span) / float64(steps[i])
 		(*plans)[client] = RoundPlan{
 			Seq: r.Ledger.Standing(client).Seq, Base: r.Ledger.Version(), Steps: steps[i], Budget: budget, Assigned: request.Now,
+			EarlySteps: early[i], Overlap: overlap[i],
 		}
 	}
 }
 
+// countEarlySteps returns the steps that each client has taken after its last update. A script drops them at a boundary.
+func (s scriptTimeline[T]) countEarlySteps(request timeline.Request) []int {
+	early := make([]int, len(request.Clients))
+	for i, client := range request.Clients {
+		last, isFound := s.run.Journal.Plans.Find(client, s.run.Ledger.Standing(client).Seq-1)
+		if isFound && last.Budget.Spent < request.Position && request.Position < request.Timeline.FindBoundary(last.Budget.Spent) {
+			early[i] = last.Overlap
+		}
+	}
+	return early
+}
+
 // planWindow returns the window of a round. Every script must validate a boundary, so that round waits for all of them. So does
 // a round that has been planned before, since the request has only some of its machines.
-func (s scriptTimeline[T]) planWindow(request timeline.Request, end uint64, steps []int) (w ledger.ScriptWindow) {
+func (s scriptTimeline[T]) planWindow(request timeline.Request, end uint64, steps, early []int) (w ledger.ScriptWindow) {
 	if w.AwaitsStragglers = request.Timeline.IsBoundary(end); !w.AwaitsStragglers && request.End == request.Position {
-		w.QuorumSteps, w.Grace = s.run.Journal.Timeline.PlanWindow(request.Clients, steps)
+		w.QuorumSteps, w.Grace = s.run.Journal.Timeline.PlanWindow(request.Clients, steps, early)
 	}
 	return w
 }

@@ -345,7 +345,7 @@ func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.replica.Reported(&c, d, &f.report)
+	r.replica.Reported(&c, d, &report)
 	at := replica.Times{Assigned: f.assignTime, Started: f.startTime, Finished: f.finishTime, Arrived: f.arrivalTime}
 	if r.config.Local.Overlap > 0 && !r.config.PlansRounds() { // the round may have begun before its assignment
 		at.Assigned = min(at.Assigned, at.Started)

@@ -24,11 +24,12 @@ func startProgram(*Config, int, []string) (*program, error) {
 	return nil, errors.New("trainers need Linux or macOS: on Windows, run weir in WSL")
 }
 
-func (*program) wait() string            { return "" }
-func (*program) close(...[]byte)         {}
-func (*program) terminate(time.Duration) {}
-func (*program) terminateHung()          {}
-func (*program) noteHello()              {}
+func (*program) wait() string                       { return "" }
+func (*program) close(...[]byte)                    {}
+func (*program) terminate(time.Duration)            {}
+func (*program) terminateWithin(_, _ time.Duration) {}
+func (*program) terminateHung()                     {}
+func (*program) noteHello()                         {}
 
 type sharedMemory struct{}
 

@@ -206,7 +206,10 @@ const stackDumpTimeout = time.Second
 
 // terminate sends SIGTERM after a delay and SIGKILL after processExitGracePeriod more, and returns
 // when the program has exited. It may be called concurrently.
-func (p *program) terminate(after time.Duration) {
+func (p *program) terminate(after time.Duration) { p.terminateWithin(after, processExitGracePeriod) }
+
+// terminateWithin is terminate with another time between the two signals.
+func (p *program) terminateWithin(after, grace time.Duration) {
 	if p.cmd == nil {
 		p.conn.Close()
 		p.exitOnce.Do(func() { close(p.exited) })
@@ -215,7 +218,7 @@ func (p *program) terminate(after time.Duration) {
 	for _, step := range []struct {
 		time.Duration
 		unix.Signal
-	}{{after, unix.SIGTERM}, {processExitGracePeriod, unix.SIGKILL}} {
+	}{{after, unix.SIGTERM}, {grace, unix.SIGKILL}} {
 		select {
 		case <-p.exited:
 			return

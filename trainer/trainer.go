@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 	"unsafe"
 
 	"weir/internal/finding"
@@ -52,6 +53,8 @@ type RunInfo struct {
 
 	// IsPrepared is problem.prepared.
 	IsPrepared bool `json:"prepared,omitempty"`
+	// IsAsynchronous is problem.asynchronous.
+	IsAsynchronous bool `json:"asynchronous,omitempty"`
 
 	// MustOverlap is set if the program has to implement local.overlap.
 	MustOverlap bool `json:"-"`
@@ -169,6 +172,9 @@ func (p *pool) waitUntilLocked(ctx context.Context, holds func() bool) error {
 	return ctx.Err()
 }
 
+// stateWriteTimeout is how long the script of an asynchronous run gets to exit. It first writes its optimiser's state.
+const stateWriteTimeout = 30 * time.Second
+
 // Close stops all processes. Idle processes are asked to exit, and the others are terminated.
 // Its error matches ErrTrainingLost.
 func (p *pool) Close() error {
@@ -184,15 +190,19 @@ func (p *pool) Close() error {
 		}
 	}
 	p.mu.Unlock()
+	grace := processExitGracePeriod
+	if p.run.IsAsynchronous {
+		grace = stateWriteTimeout
+	}
 	for _, s := range others {
-		p.goroutines.Go(func() { s.terminate(0) })
+		p.goroutines.Go(func() { s.terminateWithin(0, grace) })
 	}
 	for _, s := range idle {
 		p.goroutines.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), processExitGracePeriod)
 			defer cancel()
 			_ = s.send(ctx, stopMessage{"stop", "the run is over"}) // a process that does not get it is terminated
-			s.terminate(processExitGracePeriod)
+			s.terminateWithin(processExitGracePeriod, grace)
 		})
 	}
 	p.goroutines.Wait()

@@ -18,9 +18,8 @@ type Forecast struct {
 	StepNanos                float64 // of the fastest machine in the newest plan
 }
 
-// record adds the plan of a round, in which the machines take the given steps.
-func (f *Forecast) record(r Request, machines []machine, steps []int, span uint64) {
-	training, cost := measurePlan(machines, steps)
+// record adds the plan of a round, with the times that measurePlan returns.
+func (f *Forecast) record(r Request, machines []machine, span uint64, training, cost float64) {
 	f.Rounds, f.Steps, f.Time = f.Rounds+1, f.Steps+float64(span), f.Time+training+cost
 	f.DoubledTime += (training + cost) / r.estimateGainOfDoubling(machines)
 	if f.Rounds > settlingRounds {
@@ -32,13 +31,16 @@ func (f *Forecast) record(r Request, machines []machine, steps []int, span uint6
 }
 
 // measurePlan returns the times of a round's steps and of its own cost, in steps of the fastest machine.
-func measurePlan(machines []machine, steps []int) (training, cost float64) {
+func (r Request) measurePlan(machines []machine, span uint64, steps []int) (training, cost float64) {
+	overlap, total := r.countOverlap(machines, r.Position+span, steps), 0.0
 	for _, m := range machines {
 		if steps[m.index] > 0 {
-			training, cost = max(training, float64(float64(steps[m.index])*m.step)), max(cost, m.overhead)
+			own := float64(float64(steps[m.index]) * m.step)
+			pause := max(m.copying, m.overhead-float64(float64(overlap[m.index])*m.step))
+			training, total = max(training, own), max(total, own+pause)
 		}
 	}
-	return training, cost
+	return training, total - training
 }
 
 // EstimateSpeedUp returns how many times sooner than the fastest machine alone the rounds end, and the same for twice as many

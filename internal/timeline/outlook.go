@@ -8,10 +8,9 @@ const speedDecay = 0.7
 // Speed is how fast the newest rounds advance on the timeline, without validations.
 type Speed struct{ Nanos, Steps float64 }
 
-// record adds the plan of a round. stepNanos is the fastest machine's time for a step.
-func (s *Speed) record(machines []machine, steps []int, span uint64, stepNanos float64) {
-	training, cost := measurePlan(machines, steps)
-	s.Nanos = float64(speedDecay*s.Nanos) + float64((training+cost)*stepNanos)
+// record adds the planned time of a round.
+func (s *Speed) record(nanos float64, span uint64) {
+	s.Nanos = float64(speedDecay*s.Nanos) + nanos
 	s.Steps = float64(speedDecay*s.Steps) + float64(span)
 }
 

@@ -47,6 +47,7 @@ type Planner struct {
 type Client struct {
 	Step       float64   // in its newest round; 0 before the first
 	Overheads  []float64 // the times of its newest rounds besides training and validation
+	Copying    float64   // the script's part of the newest overhead, which no overlap can hide
 	Validation float64   // 0 until it has reported one
 
 	FirstBatches float64 // a checksum; 0 until it has reported one
@@ -73,7 +74,7 @@ type Round struct {
 	Client   uint32
 	Steps    int
 	Metrics  problem.Metrics
-	Duration int64 // from the assignment to the arrival
+	Duration int64 // from the assignment to the arrival, and the time of the steps that came before the round's model
 	// AssumedStep is the client's time for a step in a simulation or an emulation, where validation takes no time.
 	AssumedStep int64
 	IsFirst     bool // of the client; it has downloaded the whole model
@@ -87,6 +88,7 @@ func (p *Planner) RecordRound(r Round) {
 	if c.Step = float64(r.AssumedStep); r.AssumedStep == 0 {
 		c.Step = max(1, readMetric(r.Metrics, problem.StepSecondsMetric)*1e9)
 		validation = float64(readMetric(r.Metrics, problem.ValidationSecondsMetric) * 1e9)
+		c.Copying = float64(readMetric(r.Metrics, problem.ExchangeSecondsMetric) * 1e9)
 	}
 	if validation > 0 { // a boundary at which the script only saves a file says little about the next
 		c.Validation = max(validation, c.Validation/2)
@@ -172,6 +174,7 @@ type Request struct {
 
 	MeasuresGain, RaisesRate bool
 	Agreement                float64 // see outer.Gain
+	Overlaps                 bool    // the scripts can train while their updates travel
 }
 
 // Plan returns the position of the next version, and each client's steps. A client with 0 steps skips the round,
@@ -192,12 +195,15 @@ func (p *Planner) Plan(r Request) (end uint64, steps []int) {
 	for _, m := range machines {
 		steps[m.index] = m.countSteps(fastest, r.MeasuresGain)
 	}
-	if r.End == r.Position {
-		p.Speed.record(machines, steps, span, p.Clients[r.Clients[machines[0].index]].Step)
+	if r.End != r.Position {
+		return r.End, steps
 	}
-	if r.End == r.Position && len(machines) > 1 {
-		p.Forecast.record(r, machines, steps, span)
-		p.Forecast.StepNanos = p.Clients[r.Clients[machines[0].index]].Step
+	training, cost := r.measurePlan(machines, span, steps)
+	stepNanos := p.Clients[r.Clients[machines[0].index]].Step
+	p.Speed.record(float64((training+cost)*stepNanos), span)
+	if len(machines) > 1 {
+		p.Forecast.record(r, machines, span, training, cost)
+		p.Forecast.StepNanos = stepNanos
 	}
 	return r.Position + span, steps
 }
@@ -207,6 +213,7 @@ type machine struct {
 	index    int // in the request
 	step     float64
 	overhead float64
+	copying  float64 // a part of overhead
 	delay    float64 // by which it ends its validation later than the fastest machine
 }
 
@@ -242,6 +249,7 @@ func (p *Planner) listMachines(clients []uint32, now int64) (machines []machine)
 		c := &p.Clients[clients[m.index]]
 		m.step = c.Step / fastest.Step
 		m.overhead = c.findOverhead() / fastest.Step
+		m.copying = min(m.overhead, c.Copying/fastest.Step)
 		if rest, isKnown := p.estimateRestOfValidation(c, now); isKnown {
 			m.delay = max(0, rest-fastestRest) / fastest.Step
 		} else if m.step >= slowRatio {
@@ -298,9 +306,7 @@ func chooseSpan(r Request, machines []machine) uint64 {
 	if r.RaisesRate && len(machines) > 1 {
 		span = gain * MinRoundSteps
 	}
-	for _, m := range machines { // the slowest needs the time for a step
-		span = max(span, gain*max(m.step, m.overhead/maxOverheadShare))
-	}
+	span = max(span, gain*r.findShortestRound(machines))
 	span = max(1, min(span, length/minRounds))
 	rest := float64(r.Timeline.FindBoundary(r.Position) - min(r.Position, r.Timeline.Steps))
 	rounds := max(1, math.Round(rest/span), math.Ceil(rest/gain/float64(r.MaxSteps)))

@@ -148,15 +148,15 @@ func TestClientsWithTheSameFirstBatchesAreFoundOnce(t *testing.T) {
 }
 
 func TestAWindowLetsEveryPlannedUpdateArrive(t *testing.T) {
-	if quorum, _ := new(Planner).PlanWindow([]uint32{0, 1}, []int{1, 1}); quorum != 0 {
+	if quorum, _ := new(Planner).PlanWindow([]uint32{0, 1}, []int{1, 1}, make([]int, 2)); quorum != 0 {
 		t.Error("the first round has a window")
 	}
 	p, clients := measure(1, 1, 1, 1)
-	if quorum, grace := p.PlanWindow(clients, []int{20, 20, 20, 20}); quorum != 27 || grace != 6*second {
+	if quorum, grace := p.PlanWindow(clients, []int{20, 20, 20, 20}, make([]int, 4)); quorum != 27 || grace != 6*second {
 		t.Errorf("equal machines get %d ns after %d steps, want a quarter of the round and a step", grace, quorum)
 	}
 	p, _ = measure(1)
-	if _, grace := p.PlanWindow([]uint32{0, 1, 2}, []int{4, 1, 1}); grace < 4*second {
+	if _, grace := p.PlanWindow([]uint32{0, 1, 2}, []int{4, 1, 1}, make([]int, 3)); grace < 4*second {
 		t.Errorf("the first steps of new machines close the round after %d ns", grace)
 	}
 }

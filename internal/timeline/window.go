@@ -10,11 +10,11 @@ const quorumShare = 1.0 / 3
 const maxGraceNanos = 1e15
 
 // PlanWindow returns when a round with the given steps goes on without its late machines: graceNanos after its updates have
-// quorumSteps. Both are 0 while no machine is measured.
+// quorumSteps. Both are 0 while no machine is measured. The machines have taken some of their steps early, before the round began.
 //
 // A late machine has nothing to do until the next version, and so loses up to a round. A wait costs all n machines. So the round
 // waits for 1/n of its time beyond the last planned arrival, and for one step and one exchange, by which machines differ anyway.
-func (p *Planner) PlanWindow(clients []uint32, steps []int) (quorumSteps uint64, graceNanos int64) {
+func (p *Planner) PlanWindow(clients []uint32, steps, early []int) (quorumSteps uint64, graceNanos int64) {
 	var total, latest, slack float64
 	earliest := math.Inf(1)
 	for i, id := range clients {
@@ -22,7 +22,7 @@ func (p *Planner) PlanWindow(clients []uint32, steps []int) (quorumSteps uint64,
 		if int(id) < len(p.Clients) {
 			c = p.Clients[id]
 		}
-		arrival := float64(float64(steps[i])*c.Step) + c.findOverhead()
+		arrival := float64(float64(steps[i]-early[i])*c.Step) + c.findOverhead()
 		total, earliest, latest = total+float64(steps[i]), min(earliest, arrival), max(latest, arrival)
 		slack = max(slack, c.Step+c.findOverhead())
 	}

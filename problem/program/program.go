@@ -127,7 +127,7 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 		run.Hosted = r.Hosted
 	}
 	run.Args, run.MustOverlap = json.PreserveFloats(c.Args), r.Local.Overlap > 0
-	run.MayOverlap, run.IsPrepared = r.Local.HasAutoOverlap, c.Prepared
+	run.MayOverlap, run.IsPrepared, run.IsAsynchronous = r.Local.HasAutoOverlap, c.Prepared, c.Asynchronous
 	run.PrivateSGD, run.ChangedLocalKeys, run.NeedsESS = r.PrivateSGD, r.ChangedLocalKeys, r.NeedsESS
 	run.IsUnlimited, run.StepBudget = r.IsUnlimited, r.StepBudget
 	run.DecidingMetrics = strings.Fields(r.Best + " " + r.Target)

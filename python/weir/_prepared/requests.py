@@ -4,20 +4,27 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 from typing import Any, NamedTuple
 
 import torch
 
+from weir._prepared.early_steps import EarlySteps
 from weir._prepared.site import Site
 from weir._prepared.unsaved_state import UnsavedStateCheck
 from weir._protocol.notices import UnsupportedError
 from weir._script.evaluation import Evaluator
 from weir._script.exchange import Exchange
+from weir._script.large_state import LargeState
 from weir._script.master_weights import HeldWeights
+from weir._script.overlap import Overlap
 from weir._script.requests import Requests
 from weir._script.training_state import Kept
 from weir._torch.opacus_noise import NoiseGuard
 from weir.trainer import Report
+
+# Up to so many parameters, writing the optimiser's state costs a round little more than its syncs.
+_MAX_SMALL_MODEL = 1 << 18
 
 
 class Request(NamedTuple):
@@ -47,6 +54,15 @@ class Request(NamedTuple):
         return int(self.message["steps"])
 
     @property
+    def overlap(self) -> int:
+        """The steps that this machine should take after it has sent the round's update."""
+        return int(self.message.get("overlap", 0))
+
+    def with_steps(self, steps: int) -> Request:
+        """Returns the request with another number of steps."""
+        return self._replace(message=self.message | {"steps": steps})
+
+    @property
     def version(self) -> int:
         """The number of the version."""
         return int(self.message["version"])
@@ -65,7 +81,12 @@ class TimelineRequests:
     """Receives the requests of a script's timeline, and answers them through an `Exchange`."""
 
     def __init__(
-        self, site: Site, model: Any, optimizers: Sequence[Any], keep: Sequence[Any]
+        self,
+        site: Site,
+        model: Any,
+        optimizers: Sequence[Any],
+        keep: Sequence[Any],
+        hooks: ExitStack,
     ) -> None:
         self._site, self._optimizers = site, list(optimizers)
         start = site.welcome.get("start")
@@ -76,13 +97,28 @@ class TimelineRequests:
         self.held_weights = HeldWeights()
         self.exchange_seconds = self._send_seconds = 0.0
         """The time of the last `send_update`, and of the newest `load` after it."""
-        self._kept = Kept(site.job.ranks, self.module, self._optimizers, keep)
+        # A simulation has no time to save, and must repeat exactly after any interruption.
+        local, is_real = site.welcome["local"], site.welcome["kind"] == "cluster"
+        self._large_state: LargeState | None = None
+        if site.welcome.get("asynchronous") and is_real and self._is_large():
+            self._large_state = LargeState(optimizers, hooks)
+        saved = [self._large_state] if self._large_state else self._optimizers
+        self._kept = Kept(site.job.ranks, self.module, saved, keep)
+        overlap = Overlap(site.job.ranks, self.module, local)
+        self.early_steps = EarlySteps(overlap, is_saved=not is_real)
+        self._follows_overlap = bool(local.get("auto_overlap"))
+        if self._follows_overlap:
+            self._kept.add(self.early_steps)
+        self._round_began = 0.0  # as if its early steps had come just before its request
         noise = NoiseGuard(site.welcome["kind"], only_warns=True)
         self.exchange = Exchange(
             site.connection, self.requests, evaluator, noise, self._kept, has_start=bool(start)
         )
         self._unsaved_state = UnsavedStateCheck(self.module)
         self._has_restored, self._newest_version = False, -1
+
+    def _is_large(self) -> bool:
+        return self.module.layout.dim > _MAX_SMALL_MODEL
 
     def describe(self, timeline: Mapping[str, Any], metrics: Mapping[str, str]) -> None:
         """Sends the model's layout and the script's timeline."""
@@ -95,6 +131,7 @@ class TimelineRequests:
             open_metrics=True,
             finishes=True,
             timeline=timeline,
+            **({"follows_overlap": True} if self._follows_overlap else {}),
             **self.module.describe(),
         )
 
@@ -106,11 +143,14 @@ class TimelineRequests:
         received = self.requests.wait_for_round(declines=False, validates=True)
         if received is None:
             if self._site.ending.slot is None:
+                if self._large_state is not None:
+                    self._large_state.flush()
                 raise SystemExit
             self.held_weights.begin_round()
             return None
         request = Request(*received)
         if request.is_round:
+            self._round_began = time.monotonic()
             self._kept.restore(request.state, request.message.get("retain") or [])
             self._kept.warn_of_replaced_rates("Undo it, or start a new run")
         elif not self._has_restored:
@@ -127,17 +167,53 @@ class TimelineRequests:
         began = time.monotonic()
         self.module.follow(self.module.index.model)
         self.exchange.load_version()
-        self.held_weights.begin_round()
         self.exchange_seconds = self._send_seconds and self._send_seconds + time.monotonic() - began
 
-    def send_update(self, request: Request, report: Report) -> None:
-        """Answers a round with the trained model, and the name of the state that belongs to it."""
+    def carry_over(self) -> int:
+        """Adds the early steps to the version in the module, and returns their number."""
+        began = time.monotonic()
+        count, seconds = self.early_steps.carry_over()
+        self._round_began -= seconds
+        self.exchange_seconds += self.exchange_seconds and time.monotonic() - began
+        return count
+
+    def send_update(self, request: Request, report: Report, *, continues: bool) -> bool:
+        """Answers a round with the trained model, and the name of the state that belongs to it.
+
+        Args:
+            request: The round.
+            report: What it has measured.
+            continues: Whether the round has steps left.
+
+        Returns:
+            Whether the script should take those steps now.
+
+        """
         began = time.monotonic()
         self.exchange.store_model()
         self._unsaved_state.warn_of_changes()
-        self.held_weights.end_round(self._optimizers)
-        self.exchange.send_update(report, self.exchange.save_state(request.message["round"]))
+        if self._large_state is not None:
+            self._large_state.record_update(request.end)
+        state = self.exchange.save_state(request.message["round"])
+        timing = {"seconds": time.monotonic() - self._round_began} if self._follows_overlap else {}
+        self.exchange.send_update(report, state, **timing)
+        continues = continues and self.early_steps.begin(request.message)
+        if not continues:
+            self.held_weights.end_round(self._optimizers)
         self._send_seconds = time.monotonic() - began
+        if self._large_state is not None:
+            self._large_state.write_if_due()
+        return continues
+
+    def end_early_steps(self, count: int) -> None:
+        """Runs after the steps that follow an update."""
+        began = time.monotonic()
+        self.exchange.end_steps()
+        self.held_weights.end_round(self._optimizers)
+        self.early_steps.end(count)
+        if self.early_steps.needs_saving:
+            self._kept.save_again()
+        self._send_seconds += time.monotonic() - began
 
     def send_metrics(self, metrics: Mapping[str, float]) -> None:
         """Answers a validation. Without metrics, this site has no part in it."""

@@ -34,6 +34,10 @@ class StepTimer:
         elif self._total_steps <= _TIMED_STEPS:
             self._seconds.append(self._take_interval())
 
+    def skip_pause(self) -> None:
+        """Runs after `end_round`, if further steps of the round follow the exchange."""
+        self._began = time.monotonic()
+
     def end_round(self, steps: int) -> float:
         """Returns the seconds for a batch, after a round of so many steps."""
         if untimed := self._steps:

@@ -49,12 +49,23 @@ class _Round:
     """The round that the script trains."""
 
     request: Request
+    planned: int
+    """The steps to take, with those that follow the update."""
+    early: int
+    """The steps of the last round that count for this one's update."""
     steps: int = 0
     batches: int = 0
+    sent_after: int | None = None
+    """The steps before the update, once it is sent."""
 
     def count_steps(self, unit: float) -> int:
         """Returns the steps so far, in those of the timeline."""
-        return max(1, min(self.request.steps, round(self.batches / unit)))
+        return max(1, min(self.planned, round(self.batches / unit)))
+
+    def is_update_due(self, unit: float) -> bool:
+        """Returns whether only the steps that follow the update are left."""
+        overlap = self.request.overlap
+        return overlap > 0 and self.count_steps(unit) >= self.planned - overlap
 
 
 class Timeline:
@@ -126,7 +137,7 @@ class Timeline:
         schedulers = self._schedulers
         own = [*schedulers.all, schedulers, self._batches, self._validations, self, *self._averages]
         self._requests = TimelineRequests(
-            self._site, self._model, schedulers.optimizers, [*own, *keep]
+            self._site, self._model, schedulers.optimizers, [*own, *keep], self.hooks
         )
         self._unnamed_averages = UnnamedAverages(self._requests.module, schedulers.optimizers)
         fixed = {} if all(map(has_usual_rate, schedulers.optimizers)) else {"fixed_rate": True}
@@ -271,7 +282,9 @@ class Timeline:
     @property
     def open_slot(self) -> int | None:
         """The slot of the request that an error fails."""
-        return None if self._request is None and not self.is_over else self._requests.requests.slot
+        is_sent = self._round is not None and self._round.sent_after is not None
+        is_open = self.is_over or (self._request is not None and not is_sent)
+        return self._requests.requests.slot if is_open else None
 
     @property
     def steps_taken(self) -> int:
@@ -384,20 +397,25 @@ class Timeline:
                 "weir.prepare: the script changes the model's weights between epochs, which the "
                 "next round would undo: load a checkpoint after the loop, or use weir.join"
             )
-        self._placement.begin_round(self._request, self.boundaries)
-        self._load_version()
+        request = self._request
+        planned = max(1, request.steps - self._requests.early_steps.count) + request.overlap
+        self._placement.begin_round(request.with_steps(planned), self.boundaries)
+        early = self._load_version(carries_over=True)
         self._requests.exchange.begin_steps(int(self._request.message["seed"]))
-        self.losses = Losses()
         self._rate_factor.begin_round(self._request.message.get("rate_factor", 1.0))
         self._timer.begin_round()
-        return _Round(self._request)
+        return _Round(request, planned, early)
 
-    def _load_version(self) -> None:
+    def _load_version(self, *, carries_over: bool = False) -> int:
+        """Returns the number of the early steps that it has added to the version."""
         self._observe_averages()
         self._requests.load()
         self._unnamed_averages.forget_samples()
         for average in self._averages:
             average.move_to(self._placement.version_steps)
+        early = self._requests.carry_over() if carries_over else 0
+        self._requests.held_weights.begin_round()
+        return early
 
     def _observe_averages(self, steps: int = 0) -> None:
         for average in self._averages:
@@ -407,16 +425,33 @@ class Timeline:
         placement, exchange = self._placement, self._requests.exchange
         round.steps, round.batches = round.steps + 1, round.batches + placement.last_size
         self._timer.count_step(placement.last_size)
-        exchange.show_steps(round.count_steps(placement.unit), round.request.steps)
+        exchange.show_steps(round.count_steps(placement.unit), round.planned)
         self._requests.held_weights.record_step(self._schedulers.optimizers[-1])
         self._skipped_steps.record_overflow(self.steps.overflow)
         self._observe_averages(steps=1)
         if not self._averages:
             self._unnamed_averages.observe()
-        if not placement.end_step() and not exchange.is_cancelled():
-            return
+        if self._exchange_if_due(round, is_complete=placement.end_step()):
+            self._request = self._round = None
+
+    def _exchange_if_due(self, round: _Round, *, is_complete: bool) -> bool:
+        """Sends the update or ends the steps after it, and returns whether the round is over."""
+        requests, unit = self._requests, self._placement.unit
+        is_cancelled = requests.exchange.is_cancelled()
+        if round.sent_after is None:
+            is_over = is_complete or is_cancelled
+            is_due = is_over or round.is_update_due(unit)
+            return is_due and not self._send_update(round, continues=not is_over)
+        if is_complete or (is_cancelled and not requests.early_steps.is_saved):
+            self._timer.end_round(round.steps)
+            requests.end_early_steps(max(1, round.count_steps(unit) - round.sent_after))
+            return True
+        return False
+
+    def _send_update(self, round: _Round, *, continues: bool) -> bool:
+        """Returns whether the round's remaining steps follow."""
+        placement, batches = self._placement, self._batches
         self.set_step_size(int(placement.unit))
-        batches = self._batches
         metrics = {
             "lr": float(self._schedulers.optimizers[0].param_groups[0].get("lr") or 0),
             "end_position": round.request.end,
@@ -428,10 +463,12 @@ class Timeline:
         if isinstance(batches, SiteBatches) and (checksum := batches.first_batches.take_checksum()):
             metrics["first_batches"] = checksum
         metrics, self._judged_rate = metrics | self._judged_rate, {}
-        report = Report(*self.losses.summarize(), round.count_steps(placement.unit))
-        self._unvalidated = round.request.end
-        self._requests.send_update(round.request, report._replace(metrics=metrics))
-        self._request = self._round = None
+        round.sent_after, self._unvalidated = round.count_steps(placement.unit), round.request.end
+        report = Report(*self.losses.summarize(), round.early + round.sent_after, metrics=metrics)
+        continues = self._requests.send_update(round.request, report, continues=continues)
+        self.losses = Losses()
+        self._timer.skip_pause()
+        return continues
 
     def _end_dry_step(self) -> None:
         self.steps.is_dry = False
@@ -444,6 +481,7 @@ class Timeline:
             self._placement.arrive(self.position, self.boundaries)
         elif self._requests.has_missed_versions():
             self._validations.has_missed = True
+        self._requests.early_steps.discard()
         self._load_version()
         self._phase, self._schedulers.is_validating = _Phase.VALIDATING, True
         self._validated_weights = sample_weights(self._requests.module)

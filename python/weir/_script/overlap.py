@@ -39,6 +39,7 @@ class Overlap:
         self._overlap: int = local.get("overlap", 0)  # 0 if each round says its own
         self._full_steps: int = local["steps"]
         self._tensors: list[torch.Tensor] = []  # in host memory: the sent model, then the progress
+        self._buffers: list[torch.Tensor] = []
         self._seconds = 0.0
         self._started = 0.0
         self.is_active = False
@@ -62,12 +63,16 @@ class Overlap:
         tensors = self._module.local_tensors()
         configured = self._overlap * (work.get("steps") or self._full_steps) // self._full_steps
         self.steps = configured or work.get("overlap", 0)
-        if self.steps and not all(
-            self._ranks.gather(all(bool(t.isfinite().all()) for t in tensors))
-        ):
+        if self.steps and not all(self._ranks.gather(all(map(_is_finite, tensors)))):
             self.steps = 0
         self.seed, self.lr = int(work["seed"]) + _SEED_OFFSET, work.get("lr")
-        self._tensors = [t.to("cpu", copy=True) for t in tensors] if self.steps else []
+        self._tensors = self._copy_to_host(tensors) if self.steps else []
+
+    def _copy_to_host(self, tensors: list[torch.Tensor]) -> list[torch.Tensor]:
+        """Reuses the last round's memory, since fresh pages cost more than the copy."""
+        if [(t.shape, t.dtype) for t in self._buffers] != [(t.shape, t.dtype) for t in tensors]:
+            self._buffers = [torch.empty_like(t, device="cpu") for t in tensors]
+        return [buffer.copy_(t) for buffer, t in zip(self._buffers, tensors, strict=True)]
 
     def rewind(self) -> None:
         """Gives the module the model that was sent."""
@@ -119,3 +124,8 @@ class Overlap:
         self.steps, self.seed, self.lr = state["steps"], state["seed"], state["lr"]
         self._tensors = state["sent"]
         self.budget = RoundBudget(*state["budget"]) if "budget" in state else None
+
+
+def _is_finite(tensor: torch.Tensor) -> bool:
+    """A finite sum has only finite terms, and takes one pass without a temporary tensor."""
+    return bool(tensor.sum().isfinite()) or bool(tensor.isfinite().all())

@@ -21,6 +21,7 @@ import torch
 from weir._protocol import state_codec
 from weir._protocol.checks import check
 from weir._protocol.notices import UnsupportedError, warn
+from weir._script.large_state import LargeState
 from weir._torch.binding import Module
 from weir._torch.parallel import is_sharded, to_local
 from weir._torch.ranks import Ranks
@@ -388,7 +389,8 @@ def _find_shard(item: Any) -> Any:
 
 def _read_initial_rates(objects: list[Any]) -> list[float]:
     """Returns the rates that schedulers began with. Unlike `lr`, training does not change them."""
-    groups = (g for x in objects if isinstance(x, torch.optim.Optimizer) for g in x.param_groups)
+    held = (o for x in objects for o in (x.optimizers if isinstance(x, LargeState) else [x]))
+    groups = (g for x in held if isinstance(x, torch.optim.Optimizer) for g in x.param_groups)
     return [float(g["initial_lr"]) for g in groups if g.get("initial_lr") is not None]
 
 
