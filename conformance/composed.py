@@ -31,7 +31,17 @@ VALUES = {
     "device": ("cpu", "second", "scaler"),
     "fault": ("none", "kill", "kill-validation", "pause", "late", "early-stop", "overlap"),
     "sites": ("one", "three", "cluster"),
+    "rounds": ("waiting", "overlapped"),
 }
+
+
+def overlap_rounds(config: dict[str, Any]) -> dict[str, Any]:
+    """Gives a prepared script's config the methods of `weir run`, and links that need an overlap."""
+    config["problem"]["asynchronous"], config["outer"] = True, {"kind": "gain"}
+    if speed := config["clients"].get("speed"):  # a much slower site would leave too few rounds
+        speed |= {"unit": "1s", "times": [1, 1.1, 2, 3][: len(speed["times"])]}
+        config["clients"]["link"] = {"latency": "1ms"}  # one step in each direction
+    return config
 
 
 class ComposedCell(NamedTuple):
@@ -46,6 +56,7 @@ class ComposedCell(NamedTuple):
     fault: str
     sites: str
     """`three` are simulated with unequal speeds, and `cluster` has two real workers."""
+    rounds: str
 
     def __str__(self) -> str:
         return "/".join(("composed", *self))
@@ -95,6 +106,7 @@ class ComposedCell(NamedTuple):
             not self.is_prepared and self.sites != "one",  # a joined site has its own epochs
             self.is_prepared and self.fault == "overlap",
             self.fault == "late" and self.sites != "three",
+            self.rounds == "overlapped" and self.sites == "one",
             self.api == "steps" and (self.accumulation != "1" or self.schedule == "by-epoch"),
             self.api == "hf" and self.schedule == "by-epoch",  # its trainer has one scheduler
             self.api == "hf" and self.loader not in ("sampler", "persistent"),
@@ -130,7 +142,8 @@ class ComposedCell(NamedTuple):
         if self.fault == "late":
             clients |= {"count": self.site_count - 1, "arrivals": [12]}
         problem = {"kind": "program", "command": command, "prepared": True}
-        return {"problem": problem, "clients": clients, "checkpoint": saving}
+        config = {"problem": problem, "clients": clients, "checkpoint": saving}
+        return overlap_rounds(config) if self.rounds == "overlapped" else config
 
 
 def all_cells() -> list[ComposedCell]:

@@ -84,15 +84,23 @@ def judge(cell: HabitCell, folder: Path) -> Iterator[str]:
     has_restart = cell.fault in ("kill", "pause", "own-resume")
     if has_restart and not any((folder / name).exists() for name in ("fault", "interrupt")):
         yield "the fault has not happened"
+    summary = json.loads((folder / "run/summary.json").read_text())
+    names_lag = any("scheduler_not_caught_up" in f["kind"] for f in summary.get("findings", []))
     for number, site in enumerate(sites):
         is_late = cell.fault == "late" and number == len(sites) - 1
+        if is_late and cell.batches == "shrinking" and names_lag:
+            continue  # it cannot know the steps of the epochs that it has missed, and weir says so
         is_present = not (is_late or has_restart or cell.sites == "cluster")
         yield from judge_rates(cell, alone, site, is_present=is_present)
     yield from judge_validations(cell, alone, sites)
     if cell.extra == "ema" and list(sites[0].validations) == list(alone.validations):
         yield from judge_average(alone, sites[0])
     is_healthy = cell.fault in ("none", "from-one") and cell.sites != "cluster"
-    for found in json.loads((folder / "run/summary.json").read_text()).get("findings", []):
+    # The steps of the other scripts take so many batches that an epoch may have a single round.
+    must_overlap = (cell.rounds, cell.sites, cell.batches) == ("overlapped", "four", "single")
+    if must_overlap and not summary.get("overlapped_steps"):
+        yield "no step has overlapped an exchange"
+    for found in summary.get("findings", []):
         is_trainers = found["kind"].startswith("trainer") or found["kind"] == "same_batches"
         is_excused = not is_healthy and any(kind in found["kind"] for kind in ABSENCE_KINDS)
         if is_trainers and not is_excused:

@@ -9,7 +9,7 @@ import itertools
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from conformance.composed import cover_combinations
+from conformance.composed import cover_combinations, overlap_rounds
 
 EPOCHS, EPOCH_BATCHES, BATCH_SIZE = 6, 62, 4
 EVERY = 20
@@ -24,6 +24,7 @@ VALUES = {
     "extra": ("none", "ema", "two-optimizers", "fixed-order", "changing-data", "group", "fused"),
     "fault": ("none", "kill", "pause", "late", "own-resume", "from-one"),
     "sites": ("one", "four", "cluster"),
+    "rounds": ("waiting", "overlapped"),
 }
 
 
@@ -40,6 +41,7 @@ class HabitCell(NamedTuple):
     fault: str
     """With `own-resume`, a killed script starts again from its own checkpoint."""
     sites: str
+    rounds: str
 
     def __str__(self) -> str:
         return "/".join(("habit", *self))
@@ -89,6 +91,7 @@ class HabitCell(NamedTuple):
             self.loop == "range" and self.extra == "fixed-order",
             self.loop == "epochs-every" and self.batches not in ("single", "last-short"),
             self.fault == "late" and self.sites != "four",
+            self.rounds == "overlapped" and self.sites == "one",
         )
         return not any(impossible)
 
@@ -102,7 +105,8 @@ class HabitCell(NamedTuple):
         if self.fault == "late":
             clients |= {"count": self.site_count - 1, "arrivals": [12]}
         problem = {"kind": "program", "command": command, "prepared": True}
-        return {"problem": problem, "clients": clients, "checkpoint": saving}
+        config = {"problem": problem, "clients": clients, "checkpoint": saving}
+        return overlap_rounds(config) if self.rounds == "overlapped" else config
 
 
 def all_cells() -> list[HabitCell]:

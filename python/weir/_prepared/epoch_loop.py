@@ -8,6 +8,7 @@ from types import FrameType
 from typing import Any
 
 from weir._prepared.boundaries import Boundaries
+from weir._prepared.data import SiteBatches
 from weir._prepared.epoch_placement import EpochPlacement
 from weir._prepared.loop import Loop, check_numbers, require_work
 from weir._prepared.numbering import DrySteps
@@ -246,6 +247,9 @@ class EpochLoop:
         loop = self._loop
         loop.batch, self._taken = number, self._taken + 1
         loop.restore_buffers()
+        if self._timeline.steps.is_dry and loop.site.welcome["clients"] > 1:
+            assert isinstance(loop.batches, SiteBatches)  # this machine may have no step in the epoch
+            loop.batches.enter_epoch(self._timeline.boundaries.first + self._epoch)
         batch = next(loop.batches)
         if type(loop.loader).__name__ == "DataLoaderShard":  # accelerate steps at the last batch
             loop.loader.end_of_dataloader = number == len(loop.loader) - 1

@@ -429,7 +429,7 @@ class Timeline:
         self._requests.held_weights.record_step(self._schedulers.optimizers[-1])
         self._skipped_steps.record_overflow(self.steps.overflow)
         self._observe_averages(steps=1)
-        if not self._averages:
+        if not self._averages and round.sent_after is None:  # later, weir's own copies move too
             self._unnamed_averages.observe()
         if self._exchange_if_due(round, is_complete=placement.end_step()):
             self._request = self._round = None

@@ -1,0 +1,129 @@
+"""The steps that follow a prepared script's update, and the optimiser's state in the background."""
+
+import csv
+import json
+import os
+import signal
+import subprocess
+import sys
+from contextlib import ExitStack
+
+import pytest
+
+torch = pytest.importorskip("torch")
+
+from sites import run_weir
+
+import weir
+from weir._protocol.notices import take_findings
+from weir._script.large_state import LargeState
+
+# Every step adds 1 to the weight, so that the model counts the steps that have reached it.
+COUNTER = """
+import torch, weir
+model = torch.nn.Linear(1, 1, bias=False)
+torch.nn.init.zeros_(model.weight)
+optimizer = torch.optim.SGD(model.parameters(), 1)
+loader = weir.prepare(model, optimizer, range(60))
+taken = 0
+for epoch in loader.epochs(2):
+    for _ in loader:
+        model.weight.grad = -torch.ones(1, 1)
+        optimizer.step()
+        taken += 1
+    loader.report(val_loss=1 / taken)
+open(f"taken-{loader.machine}", "w").write(str(taken))
+"""
+
+
+def test_every_step_reaches_the_model_once(tmp_path):
+    (tmp_path / "t.py").write_text(COUNTER)
+    problem = {"kind": "program", "command": [sys.executable, "t.py"], "prepared": True}
+    config = {
+        "problem": problem | {"asynchronous": True},
+        "outer": {"kind": "gain"},  # updates that agree get neither momentum nor a higher rate
+        "clients": {
+            "count": 2,
+            "speed": {"kind": "listed", "unit": "1s", "times": [1, 1]},
+            "link": {"latency": "2ms"},
+        },
+    }
+    (tmp_path / "run.yaml").write_text(json.dumps(config))
+    ended = run_weir(tmp_path, "sim", "run.yaml", "--out=run")
+    assert ended.returncode == 0, ended.stderr
+    record, taken = weir.read(tmp_path / "run"), int((tmp_path / "taken-0").read_text())
+    assert record.summary["overlapped_steps"] > taken / 2
+    assert float(record.state_dict("final")["weight"]) == taken
+    with (tmp_path / "run/updates.csv").open() as file:
+        reported = sum(int(row["steps"]) for row in csv.DictReader(file))
+    assert reported == 2 * (taken - 1)  # the first round takes two steps to measure one
+
+
+def make_adam(steps):
+    weight = torch.ones(3, requires_grad=True)
+    optimizer = torch.optim.Adam([weight], 0.1)
+    for _ in range(steps):
+        weight.grad = torch.ones(3)
+        optimizer.step()
+    return optimizer
+
+
+def count_steps(optimizer):
+    return sum(int(state["step"]) for state in optimizer.state.values())
+
+
+@pytest.fixture
+def hooks(tmp_path, monkeypatch):
+    monkeypatch.setenv("WEIR_KEEP", str(tmp_path))
+    take_findings()
+    with ExitStack() as stack:
+        yield stack
+
+
+def restart(saved, hooks):
+    optimizer = make_adam(0)
+    LargeState([optimizer], hooks).load_state_dict(saved)
+    return optimizer
+
+
+def test_after_a_crash_the_rate_is_exact_and_the_moments_have_an_age(hooks):
+    optimizer = make_adam(2)
+    state = LargeState([optimizer], hooks)
+    state.record_update(10)
+    state._due = 0
+    state.write_if_due()
+    optimizer.step()  # the file must have the state from before this step
+    state._writer.join()
+    optimizer.param_groups[0]["lr"] = 0.05
+    state.record_update(30)
+    state.write_if_due()
+    restarted = restart(state.state_dict(), hooks)
+    assert (count_steps(restarted), restarted.param_groups[0]["lr"]) == (2, 0.05)
+    assert "at step 30 with its optimiser's state of step 10" in take_findings()[0]["text"]
+
+
+def test_a_pause_loses_nothing(hooks):
+    state = LargeState([make_adam(3)], hooks)
+    state.record_update(30)
+    state.flush()
+    assert count_steps(restart(state.state_dict(), hooks)) == 3 and not take_findings()
+
+
+def test_a_full_disk_only_warns(hooks, tmp_path):
+    (tmp_path / "optimizers.partial").symlink_to("/dev/full")
+    state = LargeState([make_adam(3)], hooks)
+    state.record_update(30)
+    state.flush()
+    assert [finding["kind"] for finding in take_findings()] == ["optimizer_state_unsaved"]
+
+
+def test_a_terminated_script_writes_its_moments_and_ends(hooks):
+    script = (
+        "import contextlib, signal, test_prepare_overlap as t\n"
+        "t.LargeState([t.make_adam(3)], contextlib.ExitStack()).record_update(30)\n"
+        "signal.raise_signal(signal.SIGTERM)"
+    )
+    paths = {"PYTHONPATH": os.pathsep.join(sys.path)}
+    ended = subprocess.run([sys.executable, "-c", script], env=os.environ | paths)
+    assert ended.returncode == -signal.SIGTERM
+    assert count_steps(restart({"position": 30, "settings": [{}]}, hooks)) == 3
