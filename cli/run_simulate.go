@@ -55,7 +55,7 @@ func (r simulatedRun) run(ctx context.Context) error {
 	fmt.Fprintf(r.term.Err, "a step takes %s ms here\n", console.FormatNumber(step.Seconds()*1000))
 	sections = r.describeMachines(r.Simulate, step)
 	sections.isCompressed = r.chooseCompression(given, step, model)
-	if err := r.chargeRoundCost(ctx, sections, exchange, model.Dim); err != nil {
+	if err := r.chargeRoundCost(ctx, sections, step, exchange, model.Dim); err != nil {
 		return err
 	}
 	var baseline alone.Outcome
@@ -85,8 +85,7 @@ func (r simulatedRun) run(ctx context.Context) error {
 
 // describeMachines returns the sections for machines whose steps take the given multiples of a time.
 func (r simulatedRun) describeMachines(times []float64, step time.Duration) runSections {
-	round := step * config.PreparedRoundSteps
-	clients := map[string]any{"speed": map[string]any{"kind": "listed", "unit": round.String(), "times": times}}
+	clients := map[string]any{"speed": describeSpeeds(times, step)}
 	link := map[string]string{}
 	if r.Bandwidth != "" {
 		link["up"], link["down"] = r.Bandwidth, r.Bandwidth
@@ -95,9 +94,13 @@ func (r simulatedRun) describeMachines(times []float64, step time.Duration) runS
 	return runSections{count: len(times), clients: clients, devices: rotateGPUs(r.gpus, len(times))}
 }
 
+func describeSpeeds(times []float64, step time.Duration) map[string]any {
+	return map[string]any{"kind": "listed", "unit": (step * config.PreparedRoundSteps).String(), "times": times}
+}
+
 // chargeRoundCost gives the simulated links the time of a round's own work, as their latency, and says what they assume.
 // exchange is the script's part of that work.
-func (r simulatedRun) chargeRoundCost(ctx context.Context, sections runSections, exchange time.Duration, parameters int) error {
+func (r simulatedRun) chargeRoundCost(ctx context.Context, sections runSections, step, exchange time.Duration, parameters int) error {
 	_, cfg, err := r.loadConfig(r.scratch, sections)
 	if err != nil {
 		return err
@@ -114,9 +117,15 @@ func (r simulatedRun) chargeRoundCost(ctx context.Context, sections runSections,
 	if err != nil {
 		return fmt.Errorf("timing a round: %w", err)
 	}
-	cost += exchange
+	fmt.Fprintf(r.term.Err, "a round costs %s ms here besides its steps, and %s\n", console.FormatNumber((cost+exchange).Seconds()*1000), links)
+	if cfg.Local.HasAutoOverlap() { // an overlap hides any latency, so the script's copies are spread over a round's steps
+		copying := exchange.Seconds() / step.Seconds()
+		share := copying / timeline.EstimateRoundSteps(cost.Seconds()/step.Seconds(), copying)
+		sections.clients["speed"] = describeSpeeds(r.Simulate, step+time.Duration(share*float64(step)))
+	} else {
+		cost += exchange
+	}
 	sections.clients["link"].(map[string]string)["latency"] = (cost / 2).Round(time.Microsecond).String()
-	fmt.Fprintf(r.term.Err, "a round costs %s ms here besides its steps, and %s\n", console.FormatNumber(cost.Seconds()*1000), links)
 	return nil
 }
 

@@ -16,21 +16,27 @@ const PreparedRoundSteps = 1000
 
 const minStepFactor = 0.25
 
-// IsPrepared reports whether the problem is a script that calls weir.prepare.
-func (p Problem) IsPrepared() bool {
+// findScript returns the settings of a program. The problems of tests may stand for one.
+func (p Problem) findScript() program.Config {
+	if standIn, is := p.Config.(interface{ ScriptConfig() program.Config }); is {
+		return standIn.ScriptConfig()
+	}
 	script, _ := p.Config.(program.Config)
-	return script.Prepared
+	return script
 }
+
+// IsPrepared reports whether the problem is a script that calls weir.prepare.
+func (p Problem) IsPrepared() bool { return p.findScript().Prepared }
 
 // IsAsynchronous reports whether the rounds of a prepared script close by the clock.
 func (p Problem) IsAsynchronous() bool {
-	script, _ := p.Config.(program.Config)
+	script := p.findScript()
 	return script.Prepared && script.Asynchronous
 }
 
 // StepFactor returns problem.step_factor.
 func (p Problem) StepFactor() float64 {
-	script, _ := p.Config.(program.Config)
+	script := p.findScript()
 	return cmp.Or(script.StepFactor, 1)
 }
 
@@ -59,7 +65,7 @@ func (c *Config) derivePreparedDefaults(d impliedDefaults) {
 
 // checkPrepared refuses the settings that a script's own timeline replaces or contradicts.
 func (c *validator) checkPrepared() {
-	script, _ := c.Problem.Config.(program.Config)
+	script := c.Problem.findScript()
 	if !script.Prepared {
 		c.require(script.StepFactor == 0, "problem.step_factor", "needs problem.prepared")
 		c.require(!script.Asynchronous, "problem.asynchronous", "needs problem.prepared: other programs choose a policy with aggregate.kind")

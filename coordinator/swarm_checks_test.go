@@ -253,7 +253,7 @@ func (s *swarmLab) checkRecords() error {
 	files := s.readFolder(ids[0])
 	return cmp.Or(s.compareFolders(ids), s.checkResults(r, files), s.checkEnding(&r.Summary), s.checkAccounts(r), s.checkValues(r),
 		s.checkBestIsComplete(&r.Summary, files), s.checkConservation(r), s.checkMetrics(r, files), s.checkWeights(r), s.checkPowers(r),
-		s.checkStatements(r), s.checkLinks(r), s.checkRounds(r, dir))
+		s.checkStatements(r), s.checkLinks(r), s.checkRounds(r, dir), s.checkTimeline(r))
 }
 
 // checkResults checks that the record has every evaluation and every saved model.
@@ -269,6 +269,7 @@ func (s *swarmLab) checkResults(r *record.Loaded, files map[string]string) error
 		}
 		mayBePartial := !s.plan.IsPlanned || !aggregate.Rounds(s.cfg.Aggregate.Policy) || v.Version+2 > r.Summary.Versions
 		if rows > 0 && rows < strings.Count(files["clients.csv"], "\n0,") && s.cfg.Clients.Maximum == 0 &&
+			!s.cfg.Problem.IsPrepared() && // its scripts all validate on the same data
 			(!mayBePartial || !strings.Contains(fmt.Sprint(r.Summary.Warnings), "evaluations lack")) {
 			return fmt.Errorf("results: only %d clients have evaluated version %d; warnings: %s", rows, v.Version, r.Summary.Warnings)
 		}
@@ -311,7 +312,7 @@ func (s *swarmLab) checkRounds(r *record.Loaded, dir string) error {
 		return fmt.Errorf("rounds: despite aggregate.wait_for_all: %s", r.Summary.Warnings)
 	}
 	if !isFedAvg || f.Deadline > 0 || f.Quorum > 0 || s.cfg.InFlight() < k.Capacity() || k.Minimum+k.Maximum > 0 || w.Rounds > 0 ||
-		s.cfg.Aggregate.Secure || s.cfg.Privacy.Enabled() || u.Refused+u.Late > 0 {
+		w.IsScript || s.cfg.Aggregate.Secure || s.cfg.Privacy.Enabled() || u.Refused+u.Late > 0 {
 		return nil
 	}
 	partial := 0

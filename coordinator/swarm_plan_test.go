@@ -117,7 +117,8 @@ func drawPlan(seed uint64) swarmPlan {
 	p.drawConfig(r)
 	p.drawOracleConfig(seed)
 	p.drawCrowd(seed)
-	p.Lossy, p.Extends = oneIn(3), oneIn(5)
+	p.drawScript(seed)
+	p.Lossy, p.Extends = oneIn(3), oneIn(5) && !strings.Contains(p.Sets[0], "is_script")
 	p.Exits = oneIn(6) && !p.Extends && p.Typo == ""
 	for range r.IntN(4) {
 		p.drawFault(r, passingFaults...)

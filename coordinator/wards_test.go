@@ -20,6 +20,7 @@ type wards struct {
 	Broken   int  `yaml:"broken" doc:"1 + the client whose updates are out of range"`
 	Diverged bool `yaml:"diverged" doc:"the loss of client 1 is NaN"`
 	Marks    bool `yaml:"marks" doc:"updates identify their rounds, and a metric its clients"`
+	IsScript bool `yaml:"is_script" doc:"the clients follow a timeline, as prepared scripts do"`
 
 	Rounds     int `yaml:"script_rounds" doc:"rounds of the script of client 0; 0 for no end"`
 	MoreRounds int `yaml:"more_rounds" doc:"further rounds of each next client"`
@@ -36,7 +37,9 @@ const (
 )
 
 func init() {
-	problem.Kinds.Add(kind.Kind[problem.Config]{Name: "wards", Doc: "for tests of secure aggregation", Default: wards{Dim: 64}})
+	problem.Kinds.Add(kind.Kind[problem.Config]{
+		Name: "wards", Doc: "for tests of secure aggregation", Default: wards{Dim: 64}, Uses: []string{"local.overlap"},
+	})
 }
 
 func (wards) Float64() bool                             { return false }
@@ -62,10 +65,14 @@ type openWards struct {
 
 func (p openWards) Describe() *problem.Description {
 	samples := []int{100, 200, 300, 400, 500, 600}[:p.clients]
-	return &problem.Description{WantsFinalModel: p.Rounds > 0, Dim: p.Dim, Samples: samples, Tensors: []problem.Tensor{
+	d := &problem.Description{WantsFinalModel: p.Rounds > 0, Dim: p.Dim, Samples: samples, Tensors: []problem.Tensor{
 		{Name: "w", Shape: []int{p.Dim - 2}},
 		{Name: "statistics", Shape: []int{2}, At: p.Dim - 2, Role: problem.Mean},
 	}}
+	if p.IsScript {
+		d.Timeline, d.CanOverlap = &wardTimeline, true
+	}
+	return d
 }
 
 func (p openWards) Start(x []float32) error {
@@ -82,10 +89,14 @@ func (p openWards) Work(ctx context.Context, r problem.Round, x, delta []float32
 	if p.Rounds > 0 && len(r.State) >= p.Rounds+r.Client*p.MoreRounds {
 		return problem.Report{}, problem.ErrClientFinished
 	}
+	duration, report := time.Duration(100+70*r.Client)*time.Millisecond, problem.Report{Loss: 12345.678, Steps: 1, Samples: 1}
+	if p.IsScript {
+		duration, report = takeScriptSteps(r)
+	}
 	select {
 	case <-ctx.Done():
 		return problem.Report{}, ctx.Err()
-	case <-time.After(time.Duration(100+70*r.Client) * time.Millisecond):
+	case <-time.After(duration):
 	}
 	if err := cmp.Or(p.Process.strikeRound(ctx, r.Client), p.Typo.check("train", r.Version)); err != nil {
 		return problem.Report{}, err
@@ -110,7 +121,6 @@ func (p openWards) Work(ctx context.Context, r problem.Round, x, delta []float32
 		id, samples := roundID{r.Client, r.Number, r.Version}, p.Describe().Samples[r.Client]+p.Process.extraSamples[r.Client]
 		p.Returned.addCall(trainerCall{roundID: id, process: p.Process, samples: samples, delta: delta}, p.Marks)
 	}
-	report := problem.Report{Loss: 12345.678, Steps: 1, Samples: 1}
 	if p.Rounds > 0 { // only the scripts of odd clients know their last step
 		report.State = make([]byte, len(r.State)+1)
 		report.IsLast = r.Client%2 == 1 && len(report.State) == p.Rounds+r.Client*p.MoreRounds

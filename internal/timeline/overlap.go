@@ -51,3 +51,9 @@ func (r Request) countOverlap(machines []machine, end uint64, steps []int) []int
 func (p *Planner) PlanOverlap(r Request, end uint64, steps []int) []int {
 	return r.countOverlap(p.listMachines(r.Clients, r.Now), end, steps)
 }
+
+// EstimateRoundSteps returns the length of an overlapped round of equal machines, for times that are given in steps.
+func EstimateRoundSteps(transfer, copying float64) float64 {
+	m := machine{step: 1, overhead: transfer + copying, copying: copying}
+	return max(MinRoundSteps, Request{Overlaps: true}.findShortestRound([]machine{m, m}))
+}

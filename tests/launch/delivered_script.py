@@ -64,11 +64,13 @@ reach("loading")
 torch.manual_seed(0)
 model = torch.nn.Linear(1, 1, bias=False)
 torch.nn.init.zeros_(model.weight)
-optimizer = torch.optim.SGD(model.parameters(), 0.01)
+if PLAN["is_large"]:
+    model.unused = torch.nn.Parameter(torch.zeros(300_000))
+optimizer = torch.optim.SGD(model.parameters(), 0.01 / 3)
 best: float = float("inf")
 history: list[int] = []
 keep = ["best", "history"] if PLAN["keeps"] else []
-loader = weir.prepare(model, optimizer, DataLoader(torch.ones(12, 1), shuffle=True), keep=keep)
+loader = weir.prepare(model, optimizer, DataLoader(torch.ones(36, 1), shuffle=True), keep=keep)
 for epoch in loader.epochs(PLAN["epochs"]):
     for inputs in loader:
         reach(f"step {epoch}")
@@ -76,6 +78,7 @@ for epoch in loader.epochs(PLAN["epochs"]):
         (-model(inputs).sum()).backward()
         optimizer.step()
     reach(f"validation {epoch}")
+    (MARKS / f"validated {epoch} {model.weight.item()}").touch()
     loss = abs(model.weight.item() - PLAN["best_weight"])  # the weight grows with every step
     loader.report(val_loss=loss)
     history = [*history, epoch]

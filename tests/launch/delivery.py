@@ -12,6 +12,7 @@ the best model, or weir says otherwise, and the machines keep their copies.
 """
 
 import contextlib
+import csv
 import json
 import os
 import random
@@ -70,6 +71,7 @@ class Plan:
     keeps: bool
     best_weight: float
     faults: list[Fault]
+    is_large: bool  # so that its optimiser's state is written in the background
     epochs: int = EPOCHS
 
 
@@ -90,7 +92,8 @@ def choose_plan(seed: int) -> Plan:
         is_everywhere = action in SCRIPT_ACTIONS and rng.random() < 0.25
         for host in hosts if is_everywhere else [rng.choice([hosts[0], *hosts])]:
             faults.append(Fault(host, point, action, rng.random() < 0.3 and not is_everywhere))
-    return Plan(hosts, rng.random() < 0.15, rng.random() < 0.7, rng.uniform(0.05, 0.4), faults)
+    shares_home, keeps, best_weight = rng.random() < 0.15, rng.random() < 0.7, rng.uniform(0.05, 0.4)
+    return Plan(hosts, shares_home, keeps, best_weight, faults, rng.random() < 0.3)
 
 
 @contextlib.contextmanager
@@ -120,6 +123,7 @@ class Trial:
         self.environment = os.environ | {"PATH": f"{lab}/bin:{work}:{os.environ['PATH']}"}
         self.commands: list[subprocess.Popen[bytes]] = []
         self.repairs: list[tuple[float, Fault]] = []  # with their times
+        self.features: set[str] = set()  # of the exchange, that the run has used
         create_hosts(lab, plan.hosts, shares_home=plan.shares_home)
         self.project.mkdir()
         (self.project / "notes.txt").write_text("The script never changes this file.")
@@ -202,6 +206,7 @@ class Trial:
         summary_file = self.result / "summary.json"
         summary = json.loads(summary_file.read_text()) if summary_file.exists() else {}
         doubts = sorted(DOUBTS & {finding["kind"] for finding in summary.get("findings") or []})
+        self.check_exchange(summary)
         defect = self.find_defect(summary)
         if status == 0 and not doubts:
             assert not defect, f"weir has succeeded without a doubt, but {defect}"
@@ -221,6 +226,24 @@ class Trial:
                 named = f"{host}:weir-launches/{kept[0].parent.name}"
                 assert named in (self.lab / "run.log").read_text(), f"weir has not named {named}"
         return doubts[0] if doubts else "failed"
+
+    def check_exchange(self, summary: dict[str, Any]) -> None:
+        """Checks that the scripts have validated the same models, and no update has counted twice."""
+        models: dict[str, set[str]] = {}
+        for note in self.lab.glob("marks/validated *"):
+            _, epoch, weight = note.name.split()
+            models.setdefault(epoch, set()).add(weight)
+        if summary.get("stopped_by") == "steps":  # otherwise the last validation is of another step
+            assert all(len(x) == 1 for x in models.values()), f"the scripts have validated {models}"
+        if not (updates := self.result / "updates.csv").exists():
+            return
+        with updates.open() as file:
+            rows = [row for row in csv.DictReader(file) if row["version"] not in ("", "0")]
+        assert len({(row["client"], row["seq"]) for row in rows}) == len(rows), "a round repeats"
+        if summary.get("overlapped_steps"):
+            self.features.add("overlap")
+        if any(row["staleness"] != "0" for row in rows):
+            self.features.add("a late update")
 
     def find_defect(self, summary: dict[str, Any]) -> str:
         output = self.result / "output"
@@ -257,7 +280,8 @@ def play_plan(seed: int, work: Path) -> str:
     finally:
         trial.clean_up()
     faults = ", ".join(f"{f.action} {f.host} at {f.point}" for f in plan.faults)
-    print(f"plan {seed}: {outcome} ({time.monotonic() - began:.0f} s): {faults}", flush=True)
+    details = ", ".join([f"{time.monotonic() - began:.0f} s", *sorted(trial.features)])
+    print(f"plan {seed}: {outcome} ({details}): {faults}", flush=True)
     shutil.rmtree(trial.lab, ignore_errors=True)
     return outcome
 
