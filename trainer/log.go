@@ -7,10 +7,18 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
+
+	"weir/internal/atomicfile"
 )
+
+const logSuffix = ".log"
+
+// BeginSuffix ends the name of a file beside a prepared script's log, with the size of that log when its worker last started.
+const BeginSuffix = ".begin"
 
 // processLog is the file that captures a trainer process's output.
 type processLog struct {
@@ -32,13 +40,35 @@ func openLog(folder string, number int) (*processLog, error) {
 	if err := os.MkdirAll(folder, 0o777); err != nil {
 		return nil, err
 	}
-	name := filepath.Join(folder, fmt.Sprint(number, ".log"))
+	name := filepath.Join(folder, fmt.Sprint(number, logSuffix))
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o666)
 	if err != nil {
 		return nil, err
 	}
 	begin, err := finishLastLine(f)
 	return &processLog{f, name, begin}, err
+}
+
+// IsOwnEntry reports whether a name is one that a pool gives to a file or a folder in Config.Logs.
+func IsOwnEntry(name string) bool {
+	suffix := strings.TrimLeft(name, "0123456789")
+	return suffix != name &&
+		slices.Contains([]string{logSuffix, BeginSuffix, exitSuffix, StuckSuffix, phasesSuffix, keptFolderSuffix, OwnFolderSuffix}, suffix)
+}
+
+// markLogBeginnings runs before the first process. If it fails, a follower of the logs repeats their earlier lines.
+func (p *pool) markLogBeginnings() {
+	if !p.isPreparedWorker() {
+		return
+	}
+	entries, _ := os.ReadDir(p.config.Logs) // the first start has no such folder
+	for _, e := range entries {
+		if number, isLog := strings.CutSuffix(e.Name(), logSuffix); isLog {
+			if info, err := e.Info(); err == nil {
+				_ = atomicfile.WriteBytesNoSync(filepath.Join(p.config.Logs, number+BeginSuffix), fmt.Appendln(nil, info.Size()))
+			}
+		}
+	}
 }
 
 // finishLastLine ends a line that a killed process left incomplete, so that the next process begins on

@@ -55,14 +55,14 @@ func (r *repeatedError) recordExit(p scriptProgress, now time.Time) (isStuck boo
 	return slices.Contains(programmingErrors, kind) || now.Sub(r.since) > retry.Timeout
 }
 
-func (p *pool) notesStuckScripts() bool {
+func (p *pool) isPreparedWorker() bool {
 	return p.run.IsPrepared && p.config.BacksOff && p.config.Logs != ""
 }
 
 // noteStuck writes a script's file with StuckSuffix, or without a failure removes it. If that fails, the retries end the run.
 func (p *pool) noteStuck(client int, failure *response) {
 	switch file := filepath.Join(p.config.Logs, fmt.Sprint(client, StuckSuffix)); {
-	case !p.notesStuckScripts():
+	case !p.isPreparedWorker():
 	case failure == nil:
 		_ = os.Remove(file)
 	default:
@@ -72,7 +72,7 @@ func (p *pool) noteStuck(client int, failure *response) {
 
 // forgetStuckScripts runs before the first process, whose code may be corrected.
 func (p *pool) forgetStuckScripts() {
-	if !p.notesStuckScripts() {
+	if !p.isPreparedWorker() {
 		return
 	}
 	names, _ := fs.Glob(os.DirFS(p.config.Logs), "*"+StuckSuffix) // the pattern is valid

@@ -46,3 +46,14 @@ func TestARoundOrANewWorkerEndsBeingStuck(t *testing.T) {
 		}
 	}
 }
+
+func TestANewWorkerMarksWhereItsOutputBegins(t *testing.T) {
+	p := &pool{config: Config{Logs: t.TempDir(), BacksOff: true}, run: RunInfo{IsPrepared: true}}
+	if err := os.WriteFile(filepath.Join(p.config.Logs, "3.log"), []byte("old\n"), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	p.markLogBeginnings()
+	if text, err := os.ReadFile(filepath.Join(p.config.Logs, "3"+BeginSuffix)); string(text) != "4\n" {
+		t.Errorf("%q, %v", text, err)
+	}
+}

@@ -114,6 +114,7 @@ func Open[T vec.Float](ctx context.Context, c Config, r RunInfo) (*Pool[T], erro
 		return nil, err
 	}
 	p.forgetStuckScripts()
+	p.markLogBeginnings()
 	if err := p.startProcesses(ctx); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}

@@ -61,6 +61,9 @@ func TestAllThatAScriptHasWrittenIsDelivered(t *testing.T) {
 	if err == nil {
 		err = os.Link(filepath.Join(machine, own, "one/checkpoint"), filepath.Join(machine, "project/files/experiments/one/checkpoint"))
 	}
+	for _, suffix := range []string{".phases", ".begin", ".exit", ".stuck"} { // as the worker's results bring them
+		writeTree(t, run, map[string]string{"files/worker-0/trainers/0" + suffix: ""})
+	}
 	var transfer bytes.Buffer
 	if err == nil {
 		err = WriteScriptFiles(&transfer, machine, "worker-0", []int{0})

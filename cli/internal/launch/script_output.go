@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -25,9 +24,6 @@ const scriptLogFile = "script.log"
 // FindScriptLog returns the path of what the delivered script has printed, in a fetched run.
 func FindScriptLog(dir string) string { return filepath.Join(dir, scriptLogFile) }
 
-// trainerFilePattern matches weir's part of a fetched trainersFolder. A script may have a folder of that name too.
-var trainerFilePattern = regexp.MustCompile(`^\d+\.(log|exit|stuck|files)$`)
-
 // GatherOutput moves a script's fetched files into OutputFolders, and notes that they are the run's result.
 func GatherOutput(dir string, s delivery.Script) error {
 	if s.Worker == "" {
@@ -38,7 +34,7 @@ func GatherOutput(dir string, s delivery.Script) error {
 	own := filepath.Join(trainers, fmt.Sprint(s.Client, trainer.OwnFolderSuffix))
 	err := errors.Join(
 		mergeFolder(from, to, func(name string) bool { return name == trainersFolder }),
-		mergeFolder(trainers, filepath.Join(to, trainersFolder), trainerFilePattern.MatchString),
+		mergeFolder(trainers, filepath.Join(to, trainersFolder), trainer.IsOwnEntry), // a script may have a folder of that name too
 	)
 	entries, _ := os.ReadDir(own) // a script's own loop writes nothing there
 	for _, e := range entries {
