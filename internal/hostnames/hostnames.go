@@ -27,7 +27,8 @@ func (n Names) NameClient(client int) string {
 
 // The pattern takes in what follows or precedes a name, where that shows that the name must stay.
 var (
-	namePattern = regexp.MustCompile(`\b[Cc]lient (\d+)(?: on worker-\d+)?\b|\bclients (\d+(?:(?:, | and )\d+)*)( more)?\b|` +
+	namePattern = regexp.MustCompile(`\b[Cc]lient (\d+)(?: on worker-\d+)?\b|` +
+		`\bclients (with failed rounds: )?(\d+(?:(?:, | and )\d+)*)( more)?\b|` +
 		`(/|lead |\b(?:[Ww]orker|[Nn]ode) |\b)((?:worker|node)-\d+)(/|\.\w| on |\b)`)
 	numberPattern = regexp.MustCompile(`\d+`)
 )
@@ -39,15 +40,18 @@ func (n Names) Replace(text string) string {
 	}
 	return namePattern.ReplaceAllStringFunc(text, func(match string) string {
 		parts := namePattern.FindStringSubmatch(match)
-		client, clients, more, before, process, after := parts[1], parts[2], parts[3], parts[4], parts[5], parts[6]
+		client, label, clients, more, before, process, after := parts[1], parts[2], parts[3], parts[4], parts[5], parts[6], parts[7]
+		if label != "" {
+			label = "machines " + label
+		}
 		switch machine := n.Processes[process]; {
 		case client != "":
 			return n.nameNumbers(client)
 		case more != "" && strings.Contains(clients, " and "):
 			listed, count, _ := strings.Cut(clients, " and ")
-			return n.nameNumbers(listed) + " and " + count + more
+			return label + n.nameNumbers(listed) + " and " + count + more
 		case clients != "":
-			return n.nameNumbers(clients) + more
+			return label + n.nameNumbers(clients) + more
 		case machine == "" || before == "/" || before == "lead " || after != "":
 			return match
 		case strings.HasPrefix(process, "node"): // its machine may go on training without it

@@ -17,6 +17,7 @@ func TestSentencesNameMachines(t *testing.T) {
 		"client 1 on worker-1 has been training: check the machine of worker-1": "gpu2 slot 0 has been training: check the machine of gpu2",
 		"client 0's transfers, clients 0, 2 and 7":                              "gpu1's transfers, gpu1, gpu2 slot 1 and client 7",
 		"clients 0, 1 and 2 more":                                               "gpu1, gpu2 slot 0 and 2 more",
+		"other clients with failed rounds: 0, 1":                                "other machines with failed rounds: gpu1, gpu2 slot 0",
 		"Worker worker-0 computes slowly.":                                      "gpu1 computes slowly.",
 		"node-1 is lost, and so is worker-9":                                    "node-1 on gpu2 is lost, and so is worker-9",
 		"see files/worker-1, worker-1/3.log, worker-1.log; weir lead node-1":    "see files/worker-1, worker-1/3.log, worker-1.log; weir lead node-1",
