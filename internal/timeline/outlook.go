@@ -1,22 +1,31 @@
 package timeline
 
-import "weir/problem"
+import (
+	"cmp"
 
-// speedDecay is the weight that the earlier rounds keep in a Speed. The gain changes during a run, and machines come and go.
+	"weir/problem"
+)
+
+// speedDecay is the weight that the earlier rounds keep in Speed.Nanos. A short round measures the time of a step only roughly.
 const speedDecay = 0.7
 
-// Speed is how fast the newest rounds advance on the timeline, without validations.
-type Speed struct{ Nanos, Steps float64 }
+// Speed is how fast the run advances on the timeline, without validations.
+type Speed struct {
+	Nanos float64 // of a step of the fastest machine
+	// Steps is how far the newest plan advances in that time. The plan's gain is a moving average already, which rises from 1
+	// during the first rounds, so a second average would only add to its lag.
+	Steps float64
+}
 
 // record adds the plan of a round. stepNanos is the fastest machine's time for a step.
 func (s *Speed) record(machines []machine, steps []int, span uint64, stepNanos float64) {
 	training, cost := measurePlan(machines, steps)
-	s.Nanos = float64(speedDecay*s.Nanos) + float64((training+cost)*stepNanos)
-	s.Steps = float64(speedDecay*s.Steps) + float64(span)
+	s.Nanos = float64(speedDecay*cmp.Or(s.Nanos, stepNanos)) + float64((1-speedDecay)*stepNanos)
+	s.Steps = float64(span) / max(1, training+cost)
 }
 
 // FindStepSeconds returns the time for one step of the timeline, or 0 before a round was planned.
-func (s Speed) FindStepSeconds() float64 { return s.Nanos / 1e9 / max(1, s.Steps) }
+func (s Speed) FindStepSeconds() float64 { return s.Nanos / 1e9 / cmp.Or(s.Steps, 1) }
 
 // CountBoundaries returns how many boundaries follow a position. Of several intervals, only the shortest counts.
 func CountBoundaries(t problem.Timeline, position uint64) uint64 {

@@ -160,3 +160,15 @@ func TestAWindowLetsEveryPlannedUpdateArrive(t *testing.T) {
 		t.Errorf("the first steps of new machines close the round after %d ns", grace)
 	}
 }
+
+func TestTheSpeedDoesNotLagBehindTheGain(t *testing.T) {
+	p, clients := measure(2, 2, 2, 2)
+	for _, agreement := range []float64{1, 0.8, 0.6, 0.4} {
+		r := newRequest(clients, 0)
+		r.MeasuresGain, r.Agreement = true, agreement
+		span, steps := p.Plan(r)
+		if got, want := p.Speed.FindStepSeconds(), 2*float64(steps[0])/float64(span); math.Abs(got-want) > 1e-9 {
+			t.Errorf("at an agreement of %g, a step of the timeline takes %g s, and by the plan %g s", agreement, got, want)
+		}
+	}
+}
