@@ -1,6 +1,7 @@
 package display
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -70,8 +71,8 @@ type ScriptProgress struct {
 	Workers map[uint32]string // of the clients that should run
 
 	unseenSince map[uint32]time.Time // of the scripts whose workers do not report
-	crashes     map[uint32]int
-	step        uint64 // the furthest so far, since a round's steps are reported late
+	crashes     map[uint32]int       // of the scripts that have reported
+	step        uint64               // the furthest so far, since a round's steps are reported late
 }
 
 // Format returns two lines: how far the script has come, and what each machine is doing.
@@ -106,13 +107,14 @@ func formatRest(s *web.Status, step uint64, scripts []phase.Status) string {
 	if o == nil || s.Stopped != "" || s.Version < 2 || o.StepSeconds == 0 {
 		return ""
 	}
-	fastest, slowest, open := math.Inf(1), 0.0, math.Inf(1)
+	fastest, slowest, open, lastOpen := math.Inf(1), 0.0, math.Inf(1), 0.0
 	for _, script := range scripts {
 		if seconds := script.ValidationSeconds; seconds > 0 {
 			fastest, slowest = min(fastest, seconds), max(slowest, seconds)
 		}
 		if script.Name == phase.Validating {
-			open = min(open, max(0, script.ValidationSeconds-float64(script.Seconds)))
+			rest := max(0, script.ValidationSeconds-float64(script.Seconds))
+			open, lastOpen = min(open, rest), max(lastOpen, rest)
 		}
 	}
 	seconds := float64(s.StepBudget-min(step, s.StepBudget)) * o.StepSeconds
@@ -123,11 +125,14 @@ func formatRest(s *web.Status, step uint64, scripts []phase.Status) string {
 		}
 		return fmt.Sprintf("  %s and %s left", formatDuration(seconds), words.Count(count, "validation"))
 	}
+	if o.Validations == 0 { // the last validation has begun
+		return "  " + formatDuration(lastOpen) + " left"
+	}
 	if !math.IsInf(open, 1) && !hasPhase(scripts, phase.Training) {
 		seconds += open
 	}
 	// The run waits for a slow machine only at its end.
-	return "  " + formatDuration(seconds+float64(max(1, o.Validations)-1)*fastest+slowest) + " left"
+	return "  " + formatDuration(seconds+float64(o.Validations-1)*fastest+slowest) + " left"
 }
 
 func formatDuration(seconds float64) string {
@@ -158,10 +163,11 @@ func (p *ScriptProgress) listScripts(s *web.Status, now time.Time) (scripts []ph
 			unseenSince[client] = now
 		}
 		script := phase.Status{Client: client, Name: phase.Loading, Seconds: int(now.Sub(unseenSince[client]).Seconds())}
+		_, hasReported := p.crashes[client] // in a pause, too, the run waits for its workers
 		switch i := slices.IndexFunc(s.Workers, func(w web.WorkerStatus) bool { return w.ID == worker }); {
 		case i >= 0 && !s.Workers[i].Gone: // it has just joined, or has release 0.8.0
 			script.Name, script.Seconds = phase.Training, 0
-		case i >= 0 && !isStarting:
+		case i >= 0 && !isStarting || hasReported:
 			script.Name = phase.Absent
 		}
 		scripts = append(scripts, script)
@@ -224,21 +230,31 @@ func (p *ScriptProgress) formatTrouble(s *web.Status, scripts []phase.Status) st
 	return ReplaceUnprintable(text)
 }
 
-// TakeNotices returns a sentence for each script that has crashed since the last status.
+// TakeNotices returns a sentence for each kind of crash since the last status. A crash that a script had overcome before the first
+// status is no news.
 func (p *ScriptProgress) TakeNotices(s *web.Status) (notices []string) {
 	if p.crashes == nil {
 		p.crashes = map[uint32]int{}
 	}
+	type crash struct {
+		count  int
+		reason string
+	}
+	var order []crash
+	machines := map[crash][]string{}
 	for _, script := range s.Scripts {
-		if script.Crashes > p.crashes[script.Client] {
-			what := "has crashed"
-			if script.Reason != "" {
-				what = script.Reason
+		if known, hasReported := p.crashes[script.Client]; script.Crashes > known && (hasReported || script.Reason != "") {
+			c := crash{script.Crashes, cmp.Or(script.Reason, "has crashed")}
+			if machines[c] == nil {
+				order = append(order, c)
 			}
-			notices = append(notices, ReplaceUnprintable(fmt.Sprintf("restart %d of the script on %s, which %s",
-				script.Crashes, p.Names.NameClient(int(script.Client)), what)))
+			machines[c] = append(machines[c], p.Names.NameClient(int(script.Client)))
 		}
 		p.crashes[script.Client] = script.Crashes
+	}
+	for _, c := range order {
+		notices = append(notices,
+			ReplaceUnprintable(fmt.Sprintf("restart %d of the script on %s, which %s", c.count, words.ListMachines(machines[c]), c.reason)))
 	}
 	return notices
 }

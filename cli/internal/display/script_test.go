@@ -37,6 +37,8 @@ func TestProgressOfAScript(t *testing.T) {
 		"[######------] 50%  epoch 2/4  step 200/400  val_loss 0.5  11m10s left | validating: gpu1, gpu2 (30s)": validating,
 		"[######------] 50%  epoch 3/4  step 200/400  training loss 0.7  6m42s left | stalled: gpu1 (45s)  absent: gpu2 (40s)": running(
 			200, replica.Outlook{Validations: 2}, phase.Status{Name: phase.Stalled, Seconds: 45, ValidationSeconds: 1}),
+		"[############] 100%  epoch 4/4  step 400/400  training loss 0.7  1m30s left | validating: gpu1, gpu2 (30s)": running(
+			400, replica.Outlook{IsAtBoundary: true}, validating.Scripts...),
 		"[------------] 0% | electing a leader, which needs one more of gpu2  ": {
 			Nodes: []web.NodeStatus{{ID: "node-0"}, {ID: "node-1", Role: web.RoleGone}}, TrainLoss: math.NaN(),
 		},
@@ -58,6 +60,27 @@ func TestEachCrashIsSaidOnce(t *testing.T) {
 	const want = "restart 2 of the script on gpu2, which was killed"
 	if len(said) != 2 || !strings.HasPrefix(said[1], want) || strings.Contains(said[1], "\x1b") {
 		t.Errorf("got %q", said)
+	}
+}
+
+func TestEqualCrashesShareALineAndOldOnesHaveNone(t *testing.T) {
+	p := newScriptProgress()
+	said := p.TakeNotices(&web.Status{Scripts: []phase.Status{{Crashes: 1}, {Client: 1, Crashes: 1}}})
+	said = append(said, p.TakeNotices(&web.Status{Scripts: []phase.Status{{Crashes: 2}, {Client: 1, Crashes: 2}}})...)
+	if len(said) != 1 || said[0] != "restart 2 of the script on gpu1, gpu2, which has crashed" {
+		t.Errorf("got %q", said)
+	}
+}
+
+func TestAScriptThatPausesIsNotLoading(t *testing.T) {
+	p := newScriptProgress()
+	p.TakeNotices(&web.Status{Scripts: []phase.Status{{Name: phase.Training}}})
+	pausing := web.Status{
+		Leader: "node-0", Version: 9, Wait: &replica.Wait{Code: replica.WaitForRestart},
+		Workers: []web.WorkerStatus{{ID: "worker-0", Gone: true}},
+	}
+	if _, machines := p.Format(&pausing, time.Now()); machines != "absent: gpu1  loading: gpu2" {
+		t.Error(machines)
 	}
 }
 
