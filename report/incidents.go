@@ -46,8 +46,8 @@ func DescribeCostlyIncidents(l *record.Loaded) (phrases []string) {
 	for _, i := range incidents {
 		seconds, work := i.measureSpan(l.Versions)
 		if cost := seconds - work*calmSeconds/calmWork; cost >= max(minIncidentSeconds, minIncidentShare*runSeconds) {
-			phrases = append(phrases, fmt.Sprintf("about %s, or %s of the run, between versions %d and %d (%s)",
-				chart.Time(cost), chart.Percent(cost/runSeconds), l.Versions[i.from].Version, l.Versions[i.to].Version, i.event.Describe()))
+			phrases = append(phrases, fmt.Sprintf("about %s, or %s of the run, between %s (%s)",
+				chart.Time(cost), chart.Percent(cost/runSeconds), i.describeSpan(l), i.event.Describe()))
 		}
 	}
 	return phrases
@@ -58,6 +58,16 @@ func describeIncidents(l *record.Loaded) (sentences []string) {
 		sentences = append(sentences, "An incident cost "+phrase+".")
 	}
 	return sentences
+}
+
+func (i incident) describeSpan(l *record.Loaded) string {
+	from, to := l.Versions[i.from].Version, l.Versions[i.to].Version
+	if IsPrepared(l) {
+		if steps := locateVersions(l); steps[to] > 0 {
+			return fmt.Sprintf("steps %d and %d", steps[from], steps[to])
+		}
+	}
+	return fmt.Sprintf("versions %d and %d", from, to)
 }
 
 // measureSpan returns the incident's time, and its work: in samples, or in updates if the run counts none.

@@ -163,6 +163,10 @@ func warningsSection(l loadedRun) section {
 	if l.endingAlert() == nil {
 		return section{}
 	}
+	return listWarnings(l)
+}
+
+func listWarnings(l loadedRun) section {
 	p := panel{Wide: true}
 	for _, f := range l.Summary.ListFindings() {
 		p.Items = append(p.Items, listItem{Name: string(f.Kind), Text: f.String()})
@@ -170,12 +174,13 @@ func warningsSection(l loadedRun) section {
 	return section{ID: "warnings", Title: "Warnings", Panels: []panel{p}}
 }
 
+const maxShownEvents = 50
+
 // eventsSection lists the events of a run that had more than its first election.
 func eventsSection(l loadedRun) section {
 	if len(l.Summary.Events) < 2 {
 		return section{}
 	}
-	const maxShownEvents = 50
 	s := section{ID: "events", Title: "Alarms and events", Panels: []panel{{Wide: true}}}
 	events := l.Summary.Events
 	if len(events) > maxShownEvents {

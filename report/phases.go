@@ -62,6 +62,14 @@ func phasesSection(m record.Hosts) section {
 		lane.Note = lane.Name
 		timeline.Lanes, rows = append(timeline.Lanes, lane), append(rows, append(row, chart.Time(m.Seconds-h.To), chart.Time(m.Seconds)))
 	}
+	table := panel{Wide: true}
+	for client, name := range m.Names.Clients {
+		if !slices.ContainsFunc(m.Scripts, func(h phase.History) bool { return h.Client == client }) {
+			rows = append(rows, append([]string{name}, slices.Repeat([]string{missingValueText}, len(rows[0])-1)...))
+			table.Note = "A machine keeps its own times, so one that did not answer when the results were fetched has none here."
+		}
+	}
+	table.Grid = newTextTable(rows)
 	if len(m.ListCrashes()) > 0 {
 		drawn.Legend = append(drawn.Legend, legendEntry{"a crash", "cross", 7})
 	}
@@ -69,7 +77,7 @@ func phasesSection(m record.Hosts) section {
 	return section{
 		ID: "phases", Title: "What the machines did",
 		Note:   "The chart's training includes the exchange after each round, and the wait for the other machines. The table has them apart.",
-		Panels: []panel{drawn, {Grid: newTextTable(rows), Wide: true}},
+		Panels: []panel{drawn, table},
 	}
 }
 

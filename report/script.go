@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"weir/internal/ending"
 	"weir/internal/hostnames"
 	"weir/problem"
 	"weir/record"
@@ -22,35 +23,89 @@ type scriptPage struct {
 // newScriptPage returns false if the record does not place every version on the script's timeline.
 func newScriptPage(l loadedRun) (p scriptPage, isPossible bool) {
 	p = scriptPage{run: l, machines: record.ReadHosts(l.Dir), positions: map[uint64]float64{}}
-	for _, u := range l.Updates {
-		if u.Reported == nil || u.Version == 0 {
-			continue
-		}
-		if end, isReported := u.Reported.Get(problem.EndMetric); isReported {
-			p.positions[u.Version] = end / float64(max(1, l.Summary.EpochSteps))
-		}
+	for version, step := range locateVersions(l.Loaded) {
+		p.positions[version] = float64(step) / float64(max(1, l.Summary.EpochSteps))
 	}
 	_, isPossible = p.positions[l.Summary.Versions]
 	return p, isPossible && IsPrepared(l.Loaded)
 }
 
-// adapt returns the usual page of the run in the script's terms.
-func (p scriptPage) adapt(usual page) page {
-	first := nonEmptySections(p.learningSection(), phasesSection(p.machines), p.gainSection(), crashesSection(p.machines))
-	var rest []section
-	for _, s := range usual.Sections {
-		switch s.ID {
-		case "learning", "throughput":
-		case "warnings", "events":
-			first = append(first, s)
-		default:
-			rest = append(rest, s.foldAway())
+// NameVersion returns "version 12", or for a prepared script the version's place on its timeline: "epoch 3" or "step 500".
+func NameVersion(l *record.Loaded, version uint64) string {
+	if IsPrepared(l) {
+		switch step, epoch := locateVersions(l)[version], l.Summary.EpochSteps; {
+		case step > 0 && epoch > 0 && step%epoch == 0:
+			return fmt.Sprint("epoch ", step/epoch)
+		case step > 0:
+			return fmt.Sprint("step ", step)
 		}
 	}
-	usual.Sections = slices.Concat(first, rest)
+	return fmt.Sprint("version ", version)
+}
+
+// locateVersions returns the steps of a prepared script's timeline at which its versions stand.
+func locateVersions(l *record.Loaded) map[uint64]uint64 {
+	steps := map[uint64]uint64{}
+	for _, u := range l.Updates {
+		if u.Reported == nil || u.Version == 0 {
+			continue
+		}
+		if end, isReported := u.Reported.Get(problem.EndMetric); isReported {
+			steps[u.Version] = uint64(end)
+		}
+	}
+	return steps
+}
+
+// adapt returns the usual page of the run in the script's terms.
+func (p scriptPage) adapt(usual page) page {
+	var warnings section
+	if usual.Alert = p.chooseAlert(usual.Alert); len(p.run.Summary.Warnings) > 1 || p.run.endingAlert() != nil {
+		warnings = listWarnings(p.run)
+	}
+	sections := nonEmptySections(p.learningSection(), warnings, phasesSection(p.machines), p.gainSection(), crashesSection(p.machines),
+		p.eventsSection())
+	for _, s := range usual.Sections {
+		if p.keepsSection(s.ID) {
+			sections = append(sections, s.foldAway())
+		}
+	}
+	if i := slices.IndexFunc(sections, func(s section) bool { return s.ID == "methods" }); i >= 0 {
+		sections[i] = methodsSection(p.run, sections).foldAway() // it links to the others
+	}
+	usual.Sections = sections
 	usual.Lede = slices.Concat(p.describeResult(), describeIncidents(p.run.Loaded), p.run.describeEmulation())
 	usual.Figures = p.listFigures()
 	usual.replaceNames(p.machines.Names)
+	return usual
+}
+
+// keepsSection reports whether a section of the usual page adds something. All machines have the same data, and train in every
+// round, so selection and bias mean nothing.
+func (p scriptPage) keepsSection(id string) bool {
+	switch id {
+	case "waits", "methods", "machines", "compression", "steps", "costs", "reproduce":
+		return true
+	case "timeline":
+		return len(p.machines.Scripts) == 0
+	case "asynchrony":
+		return p.run.Summary.Staleness.Max > 0
+	}
+	return false
+}
+
+// chooseAlert keeps the banner short, since each machine may have its own warning. The run of a launch resumes by other commands.
+func (p scriptPage) chooseAlert(usual *alert) *alert {
+	s := p.run.Summary
+	switch {
+	case len(p.machines.Names.Clients) > 0 && (s.StoppedBy == ending.Interrupt || s.StoppedBy == ending.Killed):
+		return &alert{
+			"Unfinished after " + NameVersion(p.run.Loaded, s.Versions) + ".",
+			"If the run is paused, weir launch start continues it. weir launch wait fetches its later results.",
+		}
+	case len(s.Warnings) > 1 && p.run.endingAlert() == nil:
+		return &alert{fmt.Sprintf("The run gave %d warnings.", len(s.Warnings)), "They follow the learning curves."}
+	}
 	return usual
 }
 
