@@ -55,11 +55,12 @@ func printHeadlineMetrics(out io.Writer, l *record.Loaded) {
 	s := l.Summary
 	evaluated, isOutdated := l.FindOutdatedEvaluation()
 	if isOutdated {
-		fmt.Fprintf(out, "  the last evaluation is of version %d; the saved model is version %d\n", evaluated, s.Versions)
+		fmt.Fprintf(out, "  the last evaluation is of %s; the saved model is %s\n",
+			report.NameVersion(l, evaluated), report.NameVersion(l, s.Versions))
 	}
 	final, atEnd := "final", "at the end"
 	if isOutdated {
-		final, atEnd = "last", fmt.Sprint("at version ", evaluated)
+		final, atEnd = "last", "at "+report.NameVersion(l, evaluated)
 	}
 	for _, name := range s.Headlines() {
 		m := s.Metrics[name]
@@ -72,8 +73,8 @@ func printHeadlineMetrics(out io.Writer, l *record.Loaded) {
 				name, console.FormatNumber(m.Final), atEnd, console.FormatNumber(m.Best), m.AtBestVersion)
 			continue
 		}
-		fmt.Fprintf(out, "  %-19s best %s at version %d, %s %s%s\n",
-			name, console.FormatNumber(m.Best), m.AtBestVersion, final, console.FormatNumber(m.Final), formatRecentMean(&s, m))
+		fmt.Fprintf(out, "  %-19s best %s at %s, %s %s%s\n", name, console.FormatNumber(m.Best),
+			report.NameVersion(l, m.AtBestVersion), final, console.FormatNumber(m.Final), formatRecentMean(&s, m))
 	}
 	if line := formatClassMetrics(&s); line != "" {
 		fmt.Fprintf(out, "  %-19s %s\n", final+" model", line)
@@ -103,8 +104,9 @@ func printThroughput(out io.Writer, l *record.Loaded) {
 
 // printIncidents says what incidents have cost, which explains a low throughput.
 func printIncidents(out io.Writer, l *record.Loaded) {
+	names := record.ReadHosts(l.Dir).Names
 	for _, phrase := range toPlainText(report.DescribeCostlyIncidents(l)) {
-		fmt.Fprintf(out, "  %-19s %s\n", "an incident cost", display.ReplaceUnprintable(phrase))
+		fmt.Fprintf(out, "  %-19s %s\n", "an incident cost", display.ReplaceUnprintable(names.Replace(phrase)))
 	}
 }
 
@@ -155,7 +157,7 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 		fmt.Fprintf(out, "  %-19s %s\n", "code", display.ReplaceUnprintable(change))
 	}
 	if b := s.BestModel; b != nil {
-		fmt.Fprintf(out, "  %-19s %s, of version %d\n", "best model", filepath.Join(j.Dir, b.File), b.Version)
+		fmt.Fprintf(out, "  %-19s %s, of %s\n", "best model", filepath.Join(j.Dir, b.File), report.NameVersion(l, b.Version))
 	}
 	if _, training := s.Metrics["train_accuracy"]; training || s.Metrics["train_r2"].Evaluations > 0 && len(s.Measures) == 0 {
 		fmt.Fprintln(out, "  measured on the training data, since the set has no test part; evaluate.split: validation holds a sixth of it out")
