@@ -22,6 +22,7 @@ import (
 	"weir/internal/words"
 	"weir/record"
 	"weir/replica"
+	"weir/report"
 )
 
 // launchArg names the launch that a command acts on.
@@ -105,13 +106,30 @@ func warnOfExcludedClients(ctx context.Context, term console.Terminal, l *launch
 
 func startLaunch(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend) error {
 	if err := b.Start(ctx); err != nil {
-		return err
+		return explainUndoneStart(l, err)
 	}
 	fmt.Fprintf(term.Out, "%s is started\n", l.Name)
 	if l.Traits().Subject != launch.Site {
 		fmt.Fprintf(term.Out, "next: %s\n", l.FormatCommand("wait"))
 	}
 	return nil
+}
+
+// explainUndoneStart says what a failed start has left. "The change is undone" would seem to mean an update before it.
+func explainUndoneStart(l *launch.Launch, err error) error {
+	var undone *launch.UndoneError
+	switch {
+	case !errors.As(err, &undone):
+		return err
+	case !l.HasSubmission() || l.Nodes == 0:
+		return fmt.Errorf("%w\n%s is not started", undone.Cause, l.Name)
+	}
+	code := "its code"
+	if l.IsUpdated {
+		code = "the new code"
+	}
+	return fmt.Errorf("%w\nthe start has failed, but the launch has %s and all its rounds: send a corrected program with %s, "+
+		"or after another repair use %s", undone.Cause, code, l.FormatCommand("update"), l.FormatCommand("start"))
 }
 
 type launchPauseCmd struct{ launchArg }
@@ -233,6 +251,7 @@ func collectFetched(term console.Terminal, l *launch.Launch, out string, stage l
 	}
 	collect := &nodesCollectCmd{Dir: out, shown: l.ShownFindings(), omitsMethods: l.HasClientPerSlot()}
 	collect.amend = func(incoming string) error { return settleDelivery(l, incoming, out, stage) }
+	collect.earlier = l.ReadEarlierFindings()
 	return cmp.Or(err, copyCodeRecord(l.Dir, incoming), collect.collect(term))
 }
 
@@ -277,7 +296,17 @@ func (c *launchFetchCmd) reportOutcome(
 	if advice := adviseAfterFailedLaunch(l); advice != "" {
 		fmt.Fprintln(term.Err, "weir: "+advice)
 	}
-	return cmp.Or(checkRunResult(loaded.Summary), outcome, checkDeliveredStatus(out))
+	return cmp.Or(checkLaunchResult(l, loaded.Summary), outcome, checkDeliveredStatus(out))
+}
+
+// checkLaunchResult is checkRunResult with the exit status 1 for a launch of weir run, as in its simulation. Other launches keep
+// the released status 2, which is that of a failed node.
+func checkLaunchResult(l *launch.Launch, s record.Summary) error {
+	err := checkRunResult(s)
+	if err != nil && l.IsFromRun {
+		return errors.New(err.Error())
+	}
+	return err
 }
 
 // printDeliveredFiles says where the results of a prepared script are.
@@ -294,7 +323,7 @@ func printDeliveredFiles(out io.Writer, l *record.Loaded) {
 		}
 	}
 	if best := l.Summary.BestModel; best != nil {
-		fmt.Fprintf(out, "  %-19s %s, of version %d\n", "best model", filepath.Join(l.Dir, best.File), best.Version)
+		fmt.Fprintf(out, "  %-19s %s, of %s\n", "best model", filepath.Join(l.Dir, best.File), report.NameVersion(l, best.Version))
 	}
 	fmt.Fprintln(out, "next: "+suggestLoading(l.Dir))
 }
@@ -304,13 +333,13 @@ func chooseLogScope(l *launch.Launch, out string, outcome error) launch.LogScope
 	summary, _, _ := record.ReadSummary(out) // the caller reports an error
 	switch {
 	case outcome != nil || checkRunResult(summary) != nil || !hasEnded(summary):
-		return launch.WholeLog
+		return l.ChooseFailureScope()
 	case len(summary.DepartedClients) == 0:
 		return launch.WarningsSinceLastStart
 	case l.IsUpdated:
 		return launch.SinceLastStart
 	}
-	return launch.WholeLog
+	return l.ChooseFailureScope()
 }
 
 func printStartNote(term console.Terminal, l *launch.Launch) {
@@ -334,6 +363,7 @@ func (c *launchWaitCmd) Run(ctx context.Context, term console.Terminal) error {
 		stopFollowing, style := func() {}, launch.ProgressStyle{Format: formatLaunchProgress}
 		if l.CommandStart = c.commandStart; l.HasClientPerSlot() {
 			style.Footer, term = display.NewFooter(term)
+			term = launch.OmitRepeatedTracebacks(term)
 		}
 		if c.Client == nil && l.HasClientPerSlot() && !l.IsPrivate {
 			c.Client = &slices.Collect(l.Plan.Workers[0].Clients.All())[0]
@@ -346,7 +376,16 @@ func (c *launchWaitCmd) Run(ctx context.Context, term console.Terminal) error {
 		}
 		outcome := l.Wait(ctx, term, b, style)
 		stopFollowing()
-		return c.reportOutcome(ctx, term, l, b, outcome)
+		if ctx.Err() != nil && l.Nodes > 0 {
+			fmt.Fprintf(term.Err, "weir: the run continues on its machines: %s follows it again, and %s ends it\n",
+				l.FormatCommand("wait"), l.FormatCommand("stop"))
+			return ctx.Err()
+		}
+		err := c.reportOutcome(ctx, term, l, b, outcome)
+		if ctx.Err() != nil {
+			fmt.Fprintf(term.Err, "weir: the results are not fetched yet: %s fetches them\n", l.FormatCommand("wait"))
+		}
+		return err
 	})
 }
 

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -80,11 +79,7 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 			fmt.Fprintln(term.Err, "weir: "+rateNotice)
 		}
 		warnOfIgnoredKeys(term, l, cfg)
-		err = startLaunch(ctx, term, l, b)
-		if undone := (*launch.UndoneError)(nil); errors.As(err, &undone) { // only the start was undone
-			return fmt.Errorf("%w\nthe launch has the new code, but does not run: correct the error, and repeat this command", undone.Cause)
-		}
-		return err
+		return startLaunch(ctx, term, l, b)
 	})
 }
 

@@ -13,11 +13,13 @@ import (
 
 	"weir/cli/console"
 	"weir/cli/internal/display"
+	"weir/cli/internal/launch"
 	"weir/cli/internal/runfolder"
 	"weir/cli/local"
 	"weir/config"
 	"weir/internal/atomicfile"
 	"weir/internal/finding"
+	"weir/internal/words"
 	"weir/record"
 	"weir/transport"
 )
@@ -36,6 +38,8 @@ type nodesCollectCmd struct {
 	Dir string `arg:"" help:"The folder into which scripts/cluster has fetched the results."`
 
 	shown *finding.Shown // those that need no repeating; may be nil
+	// earlier are the findings that another command has printed. They are only counted.
+	earlier launch.EarlierFindings
 	// amend completes the assembled run before it moves into Dir; it may be nil.
 	amend func(incoming string) error
 	// omitsMethods leaves out the policy and the choices, which the start has printed.
@@ -84,9 +88,7 @@ func (c *nodesCollectCmd) collect(term console.Terminal) error {
 	if !c.omitsMethods {
 		printRecordedDescription(term.Err, &loaded.Summary)
 	}
-	for _, warning := range runfolder.ListNewWarnings(&loaded.Summary, cmp.Or(c.shown, new(finding.Shown))) {
-		fmt.Fprintln(term.Err, warning)
-	}
+	c.printWarnings(term.Err, &loaded.Summary)
 	state := "is unfinished at"
 	if hasEnded(loaded.Summary) {
 		state = "has ended at"
@@ -94,6 +96,21 @@ func (c *nodesCollectCmd) collect(term console.Terminal) error {
 	_, err = fmt.Fprintf(term.Out, "the run %s %s version %d: weir report %s\n",
 		loaded.Setting("name"), state, loaded.Summary.Versions, display.ShellQuote(c.Dir))
 	return err
+}
+
+func (c *nodesCollectCmd) printWarnings(out io.Writer, s *record.Summary) {
+	shown, omitted := cmp.Or(c.shown, new(finding.Shown)), 0
+	for _, f := range s.ListFindings() {
+		if c.earlier.Has(f) && !f.Kind.IsDataDifference() && shown.Add(f) {
+			omitted++
+		}
+	}
+	for _, warning := range runfolder.ListNewWarnings(s, shown) {
+		fmt.Fprintln(out, warning)
+	}
+	if omitted > 0 {
+		fmt.Fprintf(out, "the report also has %s\n", words.Count(omitted, "earlier warning"))
+	}
 }
 
 // keepFetchedFiles saves the logs and the nodes' records of what cannot become a run folder, since

@@ -52,9 +52,6 @@ func (r hostedRun) run(ctx context.Context) error {
 	fmt.Fprintf(r.term.Err, "%s is started. From another terminal, in this folder:\n  pause          %s\n  resume         %s && %s\n"+
 		"  add a machine  %s --add HOST\n", l.Name, l.FormatCommand("pause"), l.FormatCommand("start"), wait, l.FormatCommand("scale"))
 	err = (&launchWaitCmd{launchFetchCmd: launchFetchCmd{arg, out}, commandStart: began}).Run(ctx, r.term)
-	if ctx.Err() != nil {
-		fmt.Fprintf(r.term.Err, "weir: the run continues on its machines: %s follows it again, and %s ends it\n", wait, l.FormatCommand("stop"))
-	}
 	if err != nil && r.Compare {
 		fmt.Fprintln(r.term.Err, "weir: --compare needs a run that finishes within this command, so it is left out")
 	}

@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -16,6 +17,7 @@ from tiers import full
 
 from weir._prepared import devices
 from weir._protocol.notices import take_findings
+from weir.running import binary
 
 SCRIPT = """
 import os, sys, time, torch, weir
@@ -73,6 +75,36 @@ def test_the_report_has_the_phases_and_the_crashes_of_hosts(tmp_path, monkeypatc
     page = (project / "run/report.html").read_text()
     order = [page.index(f'<section id="{x}"') for x in ("learning", "phases", "gain", "crashes")]
     assert order == sorted(order) and "client 1" not in page and "worker-1" not in page
+    assert not (project / "run/output/trainers").exists()
+    assert " at epoch 2, final" in ended.stderr and ", of epoch 2" in ended.stderr
+
+
+@full
+def test_a_corrected_script_does_not_replay_its_error(tmp_path, monkeypatch):
+    project, lab, launch = tmp_path / "project", tmp_path / "lab", "launches/train-1"
+    project.mkdir()
+    write_script(project, step="epoch == 1 and oops")
+    hosts = Path(__file__).parents[2] / "tests/launch/local_hosts.py"
+    subprocess.run([sys.executable, hosts, lab, "a", "b"], check=True)
+    monkeypatch.setenv("PATH", f"{lab}/bin:{os.environ['PATH']}")
+    flags = ["--hosts=a,b", f"--port={random.randrange(24000, 28000, 4)}"]
+    try:
+        failed = run_weir(project, "run", *flags, "--", sys.executable, "train.py")
+        assert failed.returncode == 1 and (failed.stdout + failed.stderr).count("Traceback") == 1
+        write_script(project, validation=f"while not os.path.exists('{lab}/go'): time.sleep(0.1)")
+        updated = run_weir(project, "launch", "update", launch)
+        assert updated.returncode == 0, updated.stderr
+        command = [binary(), "launch", "wait", launch]
+        with subprocess.Popen(command, cwd=project, stderr=subprocess.PIPE, text=True) as waiting:
+            assert waiting.stderr and waiting.stderr.readline()
+            waiting.send_signal(signal.SIGINT)
+            assert f"continues on its machines: weir launch wait {launch}" in waiting.stderr.read()
+        (lab / "go").touch()
+        ended = run_weir(project, "launch", "wait", launch)
+        assert ended.returncode == 0 and "earlier warnings" in ended.stderr, ended.stderr
+        assert "oops" not in updated.stderr + ended.stdout + ended.stderr
+    finally:
+        run_weir(project, "launch", "delete", launch, "--force")
 
 
 @pytest.mark.parametrize(

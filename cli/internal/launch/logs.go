@@ -57,6 +57,15 @@ const (
 	WarningsSinceLastStart
 )
 
+// ChooseFailureScope returns the part of the logs that may explain a failure. A cluster may restart a worker because of that
+// failure, but the workers of a prepared script start only at the user's command.
+func (l *Launch) ChooseFailureScope() LogScope {
+	if l.HasClientPerSlot() {
+		return SinceLastStart
+	}
+	return WholeLog
+}
+
 // visitLogs calls read for each log in dir.
 func visitLogs(dir string, read func(id string, log io.Reader)) {
 	entries, _ := os.ReadDir(dir) // without logs there is nothing to show

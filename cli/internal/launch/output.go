@@ -18,6 +18,7 @@ import (
 	"weir/cli/console"
 	"weir/config"
 	"weir/problem/program"
+	"weir/trainer"
 )
 
 // What a trainer prints goes to trainers/N.log in its worker's folder. A POSIX shell reads those files,
@@ -30,6 +31,8 @@ const maxCopiedOutputBytes = 64 << 20
 type OutputReader struct {
 	Worker   string
 	MaxBytes int64 // for each trainer and call; older output is skipped
+	// SkipsEarlierStarts leaves out what a prepared script has printed before its worker last started.
+	SkipsEarlierStarts bool
 
 	offsets map[int]int64 // by the trainer's number
 }
@@ -41,7 +44,12 @@ func (r *OutputReader) formatScript(pattern string) string {
 	for _, number := range slices.Sorted(maps.Keys(r.offsets)) {
 		fmt.Fprintf(&cases, "%d.log) o=%d;; ", number, r.offsets[number])
 	}
-	return fmt.Sprintf(`cd trainers 2>/dev/null || exit 0; for f in %s.log; do [ -f "$f" ] || continue; case $f in %s*) o=0;; esac; `+
+	if r.SkipsEarlierStarts {
+		fmt.Fprintf(&cases, `*) o=$(cat "${f%%.log}%s" 2>/dev/null || true); o=${o:-0};; `, trainer.BeginSuffix)
+	} else {
+		cases.WriteString("*) o=0;; ")
+	}
+	return fmt.Sprintf(`cd trainers 2>/dev/null || exit 0; for f in %s.log; do [ -f "$f" ] || continue; case $f in %sesac; `+
 		`s=$(($(wc -c <"$f"))); [ $s -ne $o ] || continue; n=$((s > o ? s - o : 0)); n=$((n > %[3]d ? %[3]d : n)); echo "${f%%.log} $s $n"; `+
 		`[ $n -eq 0 ] || tail -c +$((s - n + 1)) "$f" | head -c $n; done`, pattern, cases.String(), r.MaxBytes)
 }
@@ -172,18 +180,22 @@ const followTimeout = 10 * time.Second
 
 func (f *ScriptFollower) printLines(ctx context.Context, b Backend, out io.Writer) error {
 	if worker := f.findWorker(); worker != f.reader.Worker { // a resize moves clients
-		f.reader = OutputReader{Worker: worker, MaxBytes: maxFollowedOutputBytes}
+		f.reader = OutputReader{Worker: worker, MaxBytes: maxFollowedOutputBytes, SkipsEarlierStarts: true}
 	}
 	return f.reader.ReadNew(ctx, b, f.pattern, func(number int, text []byte) error {
 		lines := strings.Split(f.partialLines[number]+string(text), "\n")
-		partial := lines[len(lines)-1]
-		f.partialLines[number] = partial[max(0, len(partial)-maxFollowedOutputBytes):]
-		for _, line := range lines[:len(lines)-1] {
-			if _, err := fmt.Fprintln(out, MaskLines(ansi.Strip(DropRedrawnText(line)))); err != nil {
-				return err
-			}
+		count := len(lines) - 1
+		if f.launch.HasClientPerSlot() {
+			count = countBeforeOpenTraceback(lines[:count])
 		}
-		return nil
+		partial := strings.Join(lines[count:], "\n")
+		f.partialLines[number] = partial[max(0, len(partial)-maxFollowedOutputBytes):]
+		var shown strings.Builder
+		for _, line := range lines[:count] {
+			fmt.Fprintln(&shown, MaskLines(ansi.Strip(DropRedrawnText(line))))
+		}
+		_, err := io.WriteString(out, shown.String()) // at once, for OmitRepeatedTracebacks
+		return err
 	})
 }
 

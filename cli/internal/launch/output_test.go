@@ -51,3 +51,16 @@ func TestOutputIsReadOnce(t *testing.T) {
 		t.Errorf("a progress bar ends as %q", got)
 	}
 }
+
+func TestAFollowerSkipsEarlierStarts(t *testing.T) {
+	b, reader := folderBackend{dir: t.TempDir()}, OutputReader{MaxBytes: 99, SkipsEarlierStarts: true}
+	writeTree(t, b.dir, map[string]string{"trainers/0.log": "old\nnew\n", "trainers/0.begin": "4\n", "trainers/1.log": "first\n"})
+	got := ""
+	err := reader.ReadNew(t.Context(), b, "[0-9]*", func(_ int, text []byte) error {
+		got += string(text)
+		return nil
+	})
+	if err != nil || got != "new\nfirst\n" {
+		t.Errorf("read %q, %v", got, err)
+	}
+}

@@ -69,6 +69,7 @@ type scriptPrinter struct {
 	out      io.Writer
 	footer   *display.Footer // nil without a terminal
 	progress display.ScriptProgress
+	earlier  EarlierFindings
 
 	began, lastLineAt time.Time
 	lastLine          string
@@ -91,6 +92,7 @@ func (p *scriptPrinter) adaptStatus(s *web.Status) {
 	for i, f := range s.Findings {
 		s.Findings[i] = names.ReplaceInFinding(f)
 	}
+	s.Findings = slices.DeleteFunc(s.Findings, p.earlier.Has)
 	for i := range s.Alarms {
 		s.Alarms[i].Text = names.Replace(s.Alarms[i].Text)
 	}

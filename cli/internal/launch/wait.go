@@ -86,7 +86,7 @@ func (r *logReader) printNews(ctx context.Context, out io.Writer, s *web.Status)
 	switch isWarningDue := r.warnings.isDue(s.Version); {
 	case isFailing && !r.hasShownErrors:
 		r.hasShownErrors = true
-		PrintCurrentTrainerErrors(ctx, out, WholeLog, r.copyLogs)
+		PrintCurrentTrainerErrors(ctx, out, r.launch.ChooseFailureScope(), r.copyLogs)
 	case s.Waiting > 0 && finding.Set(s.Findings).Has(finding.Standstill) && !r.hasExplainedStart:
 		r.hasExplainedStart = true
 		withLogs(ctx, r.copyLogs, func(dir string) { PrintLoggedFindings(out, dir, r.shown, true) })
@@ -157,7 +157,7 @@ func (p *statusPrinter) observeLaunch(ctx context.Context, b Backend) (State, er
 		meanwhile, stop := context.WithCancel(ctx)
 		defer stop()
 		reading.Go(func() {
-			for AwaitDelay(meanwhile, slowObservation) == nil {
+			for delay := slowObservation; AwaitDelay(meanwhile, delay) == nil; delay = pollInterval { // a loss is about to show
 				if s := reader.ReadStatus(meanwhile); s != nil {
 					p.printNotices(s)
 					p.printProgress(s)
@@ -187,7 +187,7 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, sty
 	printer.findings.Shown = l.ShownFindings()
 	if machines, hasNames := b.(ScriptBackend); hasNames && l.HasClientPerSlot() {
 		printer.attendance.NameMachine = machines.NameMachine
-		printer.script = &scriptPrinter{launch: l, out: term.Err, footer: style.Footer, began: time.Now()}
+		printer.script = &scriptPrinter{launch: l, out: term.Err, footer: style.Footer, earlier: l.ReadEarlierFindings(), began: time.Now()}
 	}
 	maxInterval := MaxWaitInterval
 	if style.Footer != nil {

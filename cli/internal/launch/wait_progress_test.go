@@ -38,7 +38,7 @@ func TestProgressContinuesWhileAMachineIsSilent(t *testing.T) {
 			t.Fatal(err)
 		}
 		said := out.String()
-		if !strings.Contains(said, "a: version 9\n") || strings.Count(said, "gpu2 is absent at step 20") != 1 {
+		if !strings.Contains(said, "a: version 34\n") || strings.Count(said, "gpu2 is absent at step 20") != 1 {
 			t.Errorf("got %s", said)
 		}
 	})
