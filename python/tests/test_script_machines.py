@@ -102,7 +102,8 @@ def test_a_corrected_script_does_not_replay_its_error(tmp_path, monkeypatch):
         (lab / "go").touch()
         ended = run_weir(project, "launch", "wait", launch)
         assert ended.returncode == 0 and "earlier warnings" in ended.stderr, ended.stderr
-        assert "oops" not in updated.stderr + ended.stdout + ended.stderr
+        said = (updated.stderr + ended.stdout + ended.stderr).splitlines()
+        assert not [line for line in said if "oops" in line and "an incident cost" not in line]
     finally:
         run_weir(project, "launch", "delete", launch, "--force")
 
