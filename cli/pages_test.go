@@ -49,6 +49,7 @@ var others = []other{
 		`weir launch ssh (train|quickstart)\.yaml .*|.* launches/quickstart|weir run --hosts .*`,
 		"follow_readme", "of tests/launch/manual.py, in the full tier",
 	},
+	{`weir run .* python (\w+_loop|with_\w+)\.py`, "test_a_script_runs_alone_and_with_weir", "in the full tier, with fewer steps"},
 	{`weir run --simulate .*`, "test_the_starter_runs_on_simulated_machines", "with two machines"},
 	{`weir sim sites\.yaml`, "test_multi_gpu_page", "in the full tier"},
 	{`sbatch .*`, "test_two_requeues_change_nothing", "in the full tier, without GPUs"},
