@@ -2,17 +2,12 @@ package timeline
 
 import "weir/problem"
 
-// speedDecay is the weight that the earlier rounds keep in a Speed. The gain changes during a run, and machines come and go.
-const speedDecay = 0.7
-
-// Speed is how fast the newest rounds advance on the timeline, without validations.
+// Speed is how fast the newest plan advances on the timeline, without validations. The plan's gain is a moving average already,
+// which rises from 1 during the first rounds, so an average of the plans would only add to its lag.
 type Speed struct{ Nanos, Steps float64 }
 
-// record adds the planned time of a round.
-func (s *Speed) record(nanos float64, span uint64) {
-	s.Nanos = float64(speedDecay*s.Nanos) + nanos
-	s.Steps = float64(speedDecay*s.Steps) + float64(span)
-}
+// record takes the planned time of a round.
+func (s *Speed) record(nanos float64, span uint64) { *s = Speed{nanos, float64(span)} }
 
 // FindStepSeconds returns the time for one step of the timeline, or 0 before a round was planned.
 func (s Speed) FindStepSeconds() float64 { return s.Nanos / 1e9 / max(1, s.Steps) }
