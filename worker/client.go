@@ -17,6 +17,7 @@ type hostedClient[T vec.Float] struct {
 
 	hasUnsavedState       bool   // the client's state file is out of date
 	feedbackMemoryInvalid bool   // the feedback memory is inconsistent after an error, and must not be saved
+	hasStartedRound       bool   // see restoreRoundStart
 	syncedWithLeader      bool   // a Sync has reported the client's state
 	seqAtHeartbeat        uint64 // the value of Seq when the last heartbeat was sent
 	hasLeft               bool   // the client has left the run because the worker is draining, or isExhausted

@@ -41,7 +41,7 @@ type roundJob[T vec.Float] struct {
 	overlappedTime   time.Duration     // see protocol.Report.Overlapped
 	wait             trainer.WaitMeter // the part of trainingTime before a trainer process was free
 	update           *client.Update    // nil until the client's state is on disk
-	isUpdateUnsaved  bool              // that state lacks the update; see isRepeatable
+	isUpdateUnsaved  bool              // that state lacks the update; see isRepeatable and defersVectors
 	err              error
 }
 
@@ -84,6 +84,7 @@ type trainingPool[T vec.Float] struct {
 	shouldCrash   func(crashPoint, uint32) bool
 
 	hasLargeDenseUpdates bool
+	defersVectors        bool // see state_deferred.go
 	disk                 diskHealth
 
 	vectors           *vectorPool[T]
@@ -174,13 +175,13 @@ func (p *trainingPool[T]) encodeAndSave(
 	if p.shouldCrash(afterEncoding, t.client) {
 		return errSimulatedCrash
 	}
-	if t.isUpdateUnsaved = p.isRepeatable(&input.state.Client) && len(t.report.State) == 0; !t.isUpdateUnsaved {
+	if t.isUpdateUnsaved = p.defersVectors || p.isRepeatable(&input.state.Client) && len(t.report.State) == 0; !t.isUpdateUnsaved {
 		input.state.Made(update)
 	}
 	if t.voidReason == nil {
 		input.state.State = t.report.State
 	}
-	if err := p.saveWithRetry(ctx, t.client, &input.state); err != nil {
+	if err := p.saveWithRetry(ctx, t, &input.state); err != nil {
 		return err
 	}
 	if p.shouldCrash(afterSave, t.client) {
@@ -223,16 +224,27 @@ func (p *trainingPool[T]) encodeUpdate(
 	return u, nil
 }
 
+// saveRound writes what must be on disk before a round's update is sent.
+func (p *trainingPool[T]) saveRound(t *roundJob[T], s *savedClient[T]) error {
+	if !p.defersVectors {
+		return s.save(p.dir, p.configYAML, t.client)
+	}
+	if err := (roundStart{t.seq, t.plan.Round.State}).save(p.dir, t.client); err != nil {
+		return err
+	}
+	return s.saveWithoutVectors(p.dir, p.configYAML, t.client)
+}
+
 // saveWithRetry retries with backoff until it succeeds: a full disk stalls a client, not the run.
-func (p *trainingPool[T]) saveWithRetry(ctx context.Context, client uint32, s *savedClient[T]) error {
+func (p *trainingPool[T]) saveWithRetry(ctx context.Context, t *roundJob[T], s *savedClient[T]) error {
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
-		err := s.save(p.dir, p.configYAML, client)
+		err := p.saveRound(t, s)
 		p.disk.recordWrite(err)
 		if err == nil {
 			return nil
 		}
 		p.log.Error("cannot write the client's state file; retrying",
-			zap.Uint32("client", client), zap.Duration("in", wait), zap.Error(err))
+			zap.Uint32("client", t.client), zap.Duration("in", wait), zap.Error(err))
 		select {
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)

@@ -18,6 +18,7 @@ import (
 	"weir/client"
 	"weir/compress"
 	"weir/fleet"
+	"weir/internal/ending"
 	"weir/problem"
 	"weir/record"
 	"weir/vec"
@@ -130,6 +131,7 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 		log: cfg.Log, shouldCrash: cfg.shouldCrash, policy: cfg.Rules, privacy: cfg.Run.Privacy,
 		queue: make(chan *roundJob[T], n), results: make(chan *roundJob[T], 2*n),
 		hasLargeDenseUpdates: cfg.Run.Compress.Lossless() && modelBytes >= minUncachedStateBytes,
+		defersVectors:        defersVectors(&cfg.Run, codec),
 		vectors:              vectors, spareFrameBuffers: make(chan []byte, min(n, cfg.Run.InFlight())),
 	}
 	if w.pool.payer, err = newRoundPayer(&cfg, local); err != nil {
@@ -273,7 +275,11 @@ func (w *worker[T]) saveClients() error {
 			continue
 		}
 		state := savedClient[T]{c.Client, w.leader.newestKnownVersion}
-		if err := state.save(w.Dir, w.identity.configYAML, c.id); err != nil {
+		save := state.save
+		if w.pool.defersVectors && ending.Reason(w.leader.heartbeat.Stopped).IsComplete() { // no round will send the residual
+			save = state.saveWithoutVectors
+		}
+		if err := save(w.Dir, w.identity.configYAML, c.id); err != nil {
 			errs = append(errs, fmt.Errorf("client %d: writing its state file: %w", c.id, err))
 		}
 	}

@@ -52,7 +52,8 @@ func (w *worker[T]) reconcileSavedState(c *hostedClient[T], n protocol.Note) {
 		evidence["state"] = "none"
 	}
 	// There is no feedback to lose if the ledger has the checksum of a group's update, or an update that was never saved.
-	if mayLackUpdate := w.pool.group != nil || w.pool.isRepeatable(&c.Client); c.Recognise(n) && !mayLackUpdate {
+	mayLackUpdate := w.pool.group != nil || w.pool.isRepeatable(&c.Client) || w.pool.defersVectors && c.Memory != nil
+	if c.Recognise(n) && !mayLackUpdate {
 		if len(c.State) == 0 {
 			evidence["lost"] = "client.state"
 		}

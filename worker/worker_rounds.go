@@ -47,6 +47,7 @@ func (w *worker[T]) startRound(c *hostedClient[T]) {
 	if w.timer.isOn && !r.queuedAt.IsZero() {
 		r.retryTime += now.Sub(r.queuedAt)
 	}
+	w.restoreRoundStart(c)
 	r.inPool, r.queuedAt, c.lastRoundWithBaseModel = true, now, c.Working
 	if w.requiresExactBaseVersion {
 		w.heartbeats.expedite() // the whole run waits until this client has its base
