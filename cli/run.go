@@ -99,6 +99,8 @@ type runSections struct {
 	clients      map[string]any // that section, without count
 	isCompressed bool
 	devices      []string
+
+	minCompressedParameters int // 0 if the model is known
 }
 
 // writeConfig writes the run's config into dir, and returns its path.
@@ -119,7 +121,11 @@ func (c *runCmd) writeConfig(dir string, s runSections) (string, error) {
 		sections["outer"], script["asynchronous"] = map[string]any{"kind": "gain"}, true
 	}
 	if s.count > 1 && (s.isCompressed || c.setsCompression()) {
-		sections["compress"] = twoBitCompression
+		compression := maps.Clone(twoBitCompression)
+		if s.minCompressedParameters > 0 {
+			compression["min_parameters"] = s.minCompressedParameters
+		}
+		sections["compress"] = compression
 	}
 	var text strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(sections)) {

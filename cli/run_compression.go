@@ -25,6 +25,9 @@ const (
 	maxTransferShare = 0.05
 	// shortRound stands for a round whose time is unknown. On a cluster, fixed costs leave little gain to a shorter one.
 	shortRound = time.Second
+	// alwaysCompressedParameters is the size of a model from which compression saves time on any link: every node must
+	// decrypt each update, and write it to its log before the round can end.
+	alwaysCompressedParameters = 4_000_000
 )
 
 // compressionChoice decides whether weir run compresses. Compression can limit the loss, so it must save time.
@@ -44,24 +47,31 @@ func (c compressionChoice) isLinkSlow() bool {
 	return c.bytesPerSecond > 0 && denseRoundBytes/c.bytesPerSecond > 2*measureEncoding()
 }
 
-func (c compressionChoice) measureDenseRound() float64 {
-	return denseRoundBytes * float64(c.parameters) / c.bytesPerSecond
+// findMinParameters returns the size of a model from which twoBitCompression shortens the rounds noticeably.
+func (c compressionChoice) findMinParameters() int {
+	if !c.isLinkSlow() {
+		return alwaysCompressedParameters
+	}
+	affordableBytes := maxTransferShare * cmp.Or(c.round, shortRound).Seconds() * c.bytesPerSecond
+	return int(min(affordableBytes/denseRoundBytes+1, alwaysCompressedParameters))
 }
 
-// savesTime reports whether twoBitCompression shortens the rounds noticeably.
-func (c compressionChoice) savesTime() bool {
-	isLarge := c.parameters == 0 || c.measureDenseRound() > maxTransferShare*cmp.Or(c.round, shortRound).Seconds()
-	return isLarge && c.isLinkSlow()
-}
+func (c compressionChoice) savesTime() bool { return c.parameters >= c.findMinParameters() }
 
 func (c compressionChoice) explain() string {
-	cost := ""
-	if c.parameters > 0 {
-		cost = ", a round's transfers would take " + console.FormatSeconds(c.measureDenseRound())
+	var reason string
+	switch smallest := c.findMinParameters(); {
+	case c.parameters >= alwaysCompressedParameters:
+		reason = "the model is too large for the nodes to log in every round, so weir compresses its changes"
+	case c.parameters > 0:
+		reason = fmt.Sprintf("at %.0f Mbit/s, a round's transfers would take %s, so weir compresses the changes of the model",
+			c.bytesPerSecond*8/1e6, console.FormatSeconds(denseRoundBytes*float64(c.parameters)/c.bytesPerSecond))
+	case smallest < alwaysCompressedParameters:
+		reason = fmt.Sprintf("at %.0f Mbit/s, weir compresses changes if the model has %d parameters or more", c.bytesPerSecond*8/1e6, smallest)
+	default:
+		reason = fmt.Sprintf("weir compresses changes if the model has %d parameters or more", smallest)
 	}
-	return fmt.Sprintf("at %.0f Mbit/s%s, so weir compresses the changes of the model: "+
-		"--set compress.kind=identity --set compress.down.kind=identity sends them exactly",
-		c.bytesPerSecond*8/1e6, cost)
+	return reason + ": --set compress.kind=identity --set compress.down.kind=identity sends them exactly"
 }
 
 // measureEncoding returns the seconds in which this machine compresses one parameter.

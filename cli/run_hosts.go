@@ -133,9 +133,8 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 		err = write()
 	}
 	if err == nil && count > 1 && !r.setsCompression() {
-		if sections.isCompressed = r.chooseCompression(ctx, dir); sections.isCompressed {
-			err = write()
-		}
+		r.chooseCompression(ctx, dir, &sections)
+		err = write()
 	}
 	if err != nil {
 		return "", "", errors.Join(err, r.removeUnstartedLaunch(ctx, dir))
@@ -169,21 +168,20 @@ func (r hostedRun) prepareLaunch(ctx context.Context, dir string) (firstPort int
 	return firstPort, err
 }
 
-// chooseCompression measures the links, and on slow ones the model too. After an error the start fails, and says why.
-func (r hostedRun) chooseCompression(ctx context.Context, dir string) (isCompressed bool) {
-	_ = launchArg{dir}.withScriptBackend(r.term, func(l *launch.Launch, b launch.ScriptBackend) (err error) {
-		var choice compressionChoice
-		if choice.bytesPerSecond, err = b.MeasureLinks(ctx); err != nil || !choice.isLinkSlow() {
-			return err
-		}
-		fmt.Fprintf(r.term.Err, "measuring the script's model on %s, to see whether compression saves time\n", l.Machines[0].Destination)
-		choice.parameters, _ = b.CountParameters(ctx) // the run shows an error of the script
-		if isCompressed = choice.savesTime(); isCompressed {
-			fmt.Fprintln(r.term.Err, choice.explain())
-		}
-		return nil
+// chooseCompression measures the links, and adds compression to sections unless the user's settings exclude it.
+func (r hostedRun) chooseCompression(ctx context.Context, dir string, sections *runSections) {
+	var choice compressionChoice
+	// After an error the start fails, and says why.
+	_ = launchArg{dir}.withScriptBackend(r.term, func(_ *launch.Launch, b launch.ScriptBackend) (err error) {
+		choice.bytesPerSecond, err = b.MeasureLinks(ctx)
+		return err
 	})
-	return isCompressed
+	chosen := *sections
+	chosen.isCompressed, chosen.minCompressedParameters = true, choice.findMinParameters()
+	if _, _, err := r.loadConfig(r.scratch, chosen); err == nil {
+		*sections = chosen
+		fmt.Fprintln(r.term.Err, choice.explain())
+	}
 }
 
 // chooseName returns SCRIPT-N, with a number that neither a run nor a launch has.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 )
@@ -15,14 +16,26 @@ func TestAFailedMeasurementNamesNoDeletedFolder(t *testing.T) {
 
 func TestCompressionMustSaveTime(t *testing.T) {
 	for c, want := range map[compressionChoice]bool{
-		{bytesPerSecond: 0, parameters: 1e9}:                     false,
-		{bytesPerSecond: 1e15, parameters: 0}:                    false, // no processor compresses that fast
+		{bytesPerSecond: 0, parameters: 1e9}:                     true, // the log would hold every update
+		{bytesPerSecond: 0, parameters: 3e6}:                     false,
+		{bytesPerSecond: 1e15, parameters: 3e6, round: 1}:        false, // no processor compresses that fast
 		{bytesPerSecond: 1e3, parameters: 5}:                     false,
 		{bytesPerSecond: 1e3, parameters: 1e3}:                   true,
 		{bytesPerSecond: 1e3, parameters: 1e3, round: time.Hour}: false,
 	} {
 		if c.savesTime() != want {
 			t.Errorf("%+v: want %t", c, want)
+		}
+	}
+}
+
+func TestTheChoiceForAnUnknownModelNamesItsSize(t *testing.T) {
+	for rate, want := range map[float64]string{
+		0:   "weir compresses changes if the model has 4000000 parameters or more: ",
+		1e6: "at 8 Mbit/s, weir compresses changes if the model has 6251 parameters or more: ",
+	} {
+		if got := (compressionChoice{bytesPerSecond: rate}).explain(); !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

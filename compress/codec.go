@@ -33,6 +33,7 @@ func NewCodec[T vec.Float](cfg Config, dim int, seed uint64) (*Codec[T], error) 
 	if cfg.Means < 0 || cfg.Means > dim {
 		return nil, fmt.Errorf("compress: invalid number of statistics %d for a model of %d parameters", cfg.Means, dim)
 	}
+	cfg = cfg.ForModel(dim)
 	code, impl := cfg.Compressor.Code(), cfg.Feedback.implementation()
 	if a, adapts := cfg.Compressor.(variableDensityCompressor); adapts {
 		code = a.codeWithHeadroom(cfg.Headroom)

@@ -8,6 +8,8 @@ type Config struct {
 	Feedback   Feedback   `yaml:"feedback" doc:"error feedback: how a client compensates for the compression error"`
 	Down       Down       `yaml:"down" doc:"downlink compression of the model versions sent to clients"`
 
+	MinParameters int `yaml:"min_parameters" before:"0" method:"-" doc:"model size from which compression applies, with problem.asynchronous; a smaller model's updates and versions are sent exactly"`
+
 	// Means is the number of trailing coordinates that hold statistics, such as BatchNorm's. They
 	// are sent uncompressed. The problem determines it, so it is not a config key.
 	Means int
@@ -36,6 +38,16 @@ var Feedbacks = kind.NewTable("feedback rule", noneKind, ecKind, ef21Kind, ef21m
 // DefaultConfig returns a configuration without compression.
 func DefaultConfig() Config {
 	return Config{Compressor: Identity{}, Feedback: None{}, Down: Down{Compressor: Identity{}}}
+}
+
+// ForModel returns the configuration that applies to a model of dim parameters.
+func (c Config) ForModel(dim int) Config {
+	if dim >= c.MinParameters {
+		return c
+	}
+	exact := DefaultConfig()
+	exact.Means = c.Means
+	return exact
 }
 
 // Versions returns the codec configuration for the downlink: Down's compressor, without feedback.

@@ -54,6 +54,7 @@ type VersionCodec[T vec.Float] struct {
 
 // NewVersionCodec returns the codec for the versions of a run with this configuration and seed.
 func NewVersionCodec[T vec.Float](cfg Config, dim int, seed uint64) (*VersionCodec[T], error) {
+	cfg = cfg.ForModel(dim)
 	delta, err := NewCodec[T](cfg.Versions(), dim, ^seed)
 	if err != nil {
 		return nil, err

@@ -136,6 +136,7 @@ func (c Config) listMethodTitles() (all []Method) {
 	add(true, "local", c.describeLocalTraining())
 	add(!c.Compress.Lossless(), "compress", c.describeCompressor("compress")+" with "+c.describeFeedback())
 	add(true, "compress.down", c.describeDownloads())
+	add(c.Compress.MinParameters > 0, "compress", fmt.Sprintf("no compression below %d parameters", c.Compress.MinParameters))
 	add(c.lookupText("staleness.kind") != "constant", "staleness", c.describeDiscount())
 	add(c.Outer.Optimiser != outer.Default && c.Uses("outer.kind"), "outer", c.nameMethod("outer.kind", "outer %s"))
 	add(c.RaisesRate(), "outer", "the script's learning rate raised by up to that gain (outer.raise_rate)")

@@ -28,6 +28,13 @@ func (p Problem) IsAsynchronous() bool {
 	return script.Prepared && script.Asynchronous
 }
 
+// ForModel returns the config with the compression that applies to a model of dim parameters. It is for decisions, and
+// must not be stored or compared.
+func (c Config) ForModel(dim int) Config {
+	c.Compress = c.Compress.ForModel(dim)
+	return c
+}
+
 // StepFactor returns problem.step_factor.
 func (p Problem) StepFactor() float64 {
 	script, _ := p.Config.(program.Config)
@@ -57,6 +64,10 @@ func (c *Config) derivePreparedDefaults(d impliedDefaults) {
 // checkPrepared refuses the settings that a script's own timeline replaces or contradicts.
 func (c *validator) checkPrepared() {
 	script, _ := c.Problem.Config.(program.Config)
+	if c.Compress.MinParameters != 0 { // an update memory depends on its feedback rule
+		c.require(script.Asynchronous && !c.hasUpdateMemory(), "compress.min_parameters", "needs problem.asynchronous, and no aggregate.memory")
+		c.require(!c.Compress.Lossless() || !c.Compress.Down.IsLossless(), "compress.min_parameters", "needs compress.kind or compress.down")
+	}
 	if !script.Prepared {
 		c.require(script.StepFactor == 0, "problem.step_factor", "needs problem.prepared")
 		c.require(!script.Asynchronous, "problem.asynchronous", "needs problem.prepared: other programs choose a policy with aggregate.kind")

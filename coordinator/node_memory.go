@@ -44,7 +44,7 @@ const (
 // MaxMemoryBytes returns the upper bound on a node's memory use, in bytes, for a model with dim
 // parameters.
 func MaxMemoryBytes(run config.Config, dim int) int64 {
-	if vectorBytes(run, dim) > maxInMemoryModelBytes {
+	if run = run.ForModel(dim); vectorBytes(run, dim) > maxInMemoryModelBytes {
 		return maxBytesWithSpilling(run, dim)
 	}
 	return maxBytesWithoutSpilling(run, dim)
@@ -174,6 +174,7 @@ const (
 )
 
 func estimateNeed(run config.Config, dim int, spills bool) capacity.Need {
+	run = run.ForModel(dim)
 	need := capacity.Need{Process: "a node", Parameters: dim, Disk: capacity.Range{Max: maxDiskBytes(run, dim, spills)}}
 	if need.Memory.Max = maxBytesWithoutSpilling(run, dim); spills {
 		need.Memory.Max = maxBytesWithSpilling(run, dim)
@@ -207,7 +208,7 @@ func (c *Config) planResources(dim int) (p resourcePlan, err error) {
 		limit = min(limit, debug.SetMemoryLimit(-1))
 	}
 	model, connections := vectorBytes(c.Run, dim), EstimateConnectionBytes(c.countConnectingWorkers())
-	lacksMemory := model >= minSpilledModelBytes && limit < maxBytesWithoutSpilling(c.Run, dim)+connections
+	lacksMemory := model >= minSpilledModelBytes && limit < maxBytesWithoutSpilling(c.Run.ForModel(dim), dim)+connections
 	p.spills = model > maxInMemoryModelBytes || lacksMemory || c.alwaysSpill
 	p.Need = estimateNeed(c.Run, dim, p.spills)
 	p.Memory.Max += connections

@@ -196,5 +196,5 @@ func (*heldVersions[T]) isFreeToHold(*ledger.Version[T]) bool { return true }
 // cheaper to copy, and cached deltas need the memory that held versions would take.
 func (d *downloadServer[T]) servesFromVectors() bool {
 	dim := d.source.stateLocked().Dim()
-	return vectorBytes(d.cfg.Run, dim) >= minSpilledModelBytes && deltaBytes(d.cfg.Run, dim) == 0
+	return vectorBytes(d.cfg.Run, dim) >= minSpilledModelBytes && deltaBytes(d.cfg.Run.ForModel(dim), dim) == 0
 }

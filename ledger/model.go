@@ -88,6 +88,7 @@ type Model[T vec.Float] struct {
 // compression of updates and of downloaded versions.
 func NewModel[T vec.Float](c compress.Config, seed uint64, optimiser outer.Optimiser, start []T) (*Model[T], error) {
 	d := len(start)
+	c = c.ForModel(d)
 	codec, err := compress.NewCodec[T](c, d, seed)
 	if err != nil {
 		return nil, err

@@ -85,7 +85,8 @@ func (c finalCheck) listFindings() []finding.Finding {
 	if c.problem != nil && c.problem.OpenMetrics {
 		all = append(all, diagnose.CheckNamedMetrics(c.config, s), diagnose.CheckMetricDirection(c.config, s))
 	}
-	all = append(all, clients.CheckUnusedRounds(), diagnose.CheckDownloadSize(c.config, s.Bytes), diagnose.CheckDownloadLag(c.config, s))
+	applied := c.config.ForModel(s.Parameters)
+	all = append(all, clients.CheckUnusedRounds(), diagnose.CheckDownloadSize(&applied, s.Bytes), diagnose.CheckDownloadLag(c.config, s))
 	return finding.Select(append(all, j.listAbsenceFindings(c.ledger, c.problem)...)...)
 }
 

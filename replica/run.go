@@ -44,8 +44,8 @@ func NewRun[T vec.Float](c config.Config, ledgerConfig ledger.Config, p *problem
 		return nil, err
 	}
 	m.Model.MarkVariances(variances(p))
-	return &Run[T]{Ledger: m.Ledger, Model: m.Model, Journal: NewJournal(rows, c), Fleet: c.Fleet(p), Problem: p, config: c, machine: m},
-		nil
+	journal := NewJournal(rows, c.ForModel(len(start)))
+	return &Run[T]{Ledger: m.Ledger, Model: m.Model, Journal: journal, Fleet: c.Fleet(p), Problem: p, config: c, machine: m}, nil
 }
 
 // Decide applies a command to the ledger and the model. For an admit, update holds the frames,

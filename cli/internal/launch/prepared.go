@@ -54,16 +54,14 @@ type ScriptBackend interface {
 	// ListFolders returns the launch's folder on each machine, as scp takes it.
 	ListFolders() []string
 	// PrepareMachines checks the machines of a launch that has not been started, names other runs on them, and gives
-	// them weir, which the next three methods need.
+	// them weir, which the next two methods need.
 	PrepareMachines(ctx context.Context) error
 	// CheckPorts fails if the machines do not reach each other. It returns the launch's FirstPort, or another if that
 	// is 0 and the usual ports are in use.
 	CheckPorts(ctx context.Context) (firstPort int, err error)
 	// MeasureLinks returns the bytes a second from the first machine to the slowest other, or 0 if they are one machine.
 	MeasureLinks(ctx context.Context) (float64, error)
-	// CountParameters starts the script on the first machine, in a fresh copy of the project, until it has described its model.
-	CountParameters(ctx context.Context) (int, error)
-	// RemoveUnstarted removes what those four have left on the machines of a launch that has not been started.
+	// RemoveUnstarted removes what those three have left on the machines of a launch that has not been started.
 	RemoveUnstarted(ctx context.Context) error
 	// RunAlone runs a script without weir, on a worker's machine and in a fresh copy of the project. It returns the
 	// script's result file, and the sizes of the files that it has written.

@@ -13,8 +13,6 @@ import (
 
 	"weir/cli/internal/launch"
 	"weir/config"
-	"weir/record"
-	"weir/trainer"
 )
 
 // The methods of this file measure the machines of a launch that has not been started, so that weir run can complete its config.
@@ -71,21 +69,6 @@ func (s *backend) MeasureLinks(ctx context.Context) (slowest float64, err error)
 		return cmp.Or(err, parseErr)
 	})
 	return slowest, err
-}
-
-// CountParameters implements launch.ScriptBackend.
-func (s *backend) CountParameters(ctx context.Context) (int, error) {
-	h, machine := s.newHosts(s.layout), s.Machines[0].Destination
-	if err := s.installFreshCopy(ctx, machine); err != nil {
-		return 0, err
-	}
-	var out launch.LimitedBuffer
-	command := trainer.TrialVariable + " ./weir launch step parameters " + freshProject + "/" + record.ConfigFile +
-		"; s=$?; rm -rf " + freshFolder + "; exit $s"
-	if err := h.runAfterSetup(ctx, machine, &out, h.inDir(command)); err != nil {
-		return 0, err
-	}
-	return strconv.Atoi(strings.TrimSpace(string(out)))
 }
 
 // RemoveUnstarted implements launch.ScriptBackend.
