@@ -160,3 +160,15 @@ func BenchmarkWindow(b *testing.B) {
 		b.ReportMetric(float64(took[i].Nanoseconds())/1e3, name+"-best-µs")
 	}
 }
+
+// BenchmarkTwoBits is one update of 25M float32 as weir run compresses it.
+func BenchmarkTwoBits(b *testing.B) {
+	c := codec[float32](b, benchSize, func(c *flatConfig) { c.Kind, c.Density, c.Values, c.Feedback = "topk", 0.5, "int2", "ec" })
+	g, enc, m := gaussian[float32](benchSize, 1), c.NewEncoder(), c.NewMemory(0)
+	update, _, err := enc.Encode(nil, ID{}, m, g)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Run("encode", func(b *testing.B) { best(b, func() { update, _, _ = enc.Encode(update[:0], ID{}, m, g) }) })
+	b.Run("decode", func(b *testing.B) { best(b, func() { c.addUpdate(g, 0.5, update) }) })
+}

@@ -87,7 +87,7 @@ func TestTopKIsExact(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for _, n := range []int{1, 2, 17, 100, 4096, 4097, 20_000, 150_000} {
 		for name, g := range shapes(r, n) {
-			for _, k := range []int{1, max(1, n/100), max(1, n/7), n} {
+			for _, k := range []int{1, max(1, n/100), max(1, n/7), max(1, n/2), n} {
 				c := codec[float32](t, n, func(c *flatConfig) { c.Kind, c.Density = "topk", float64(k)/float64(n) })
 				if c.Fragments() > 1 {
 					continue

@@ -140,7 +140,9 @@ func loadWord64(b []byte, i int) uint64 {
 // where z, the number of 0 bits before the j-th 1 bit, is that bit's position minus j.
 func (r *riceReader) read(idx []uint32) {
 	r.readHigh(idx)
-	r.readLow(idx)
+	if r.lowBitCount > 0 { // otherwise the positions are the indices
+		r.readLow(idx)
+	}
 	r.numIndicesRead += len(idx)
 }
 

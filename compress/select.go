@@ -19,6 +19,7 @@ type topKSelector[T vec.Float] struct {
 	candidateIndices      []uint32 // the candidates' coordinates, relative to the start of the fragment
 	candidateValues       []T
 	sample                []T
+	selectedBitmap        []byte // of the last selection's coordinates; empty if it has made none
 	histogram             [4096]uint32
 	quickselectKeys       [4096]uint64
 	prevBlockMinMagnitude T // blocktopk: the smallest magnitude selected in the previous block
@@ -32,6 +33,10 @@ const (
 
 // selectTopK selects k of the coordinates [lo, hi). The result is valid until the next call.
 func (s *topKSelector[T]) selectTopK(st *feedbackStep[T], lo, hi, k int) ([]uint32, []T) {
+	s.selectedBitmap = s.selectedBitmap[:0]
+	if n := hi - lo; n > minCandidateCapacity && k < n && k >= n/minBandDensity {
+		return s.selectByBand(st, lo, hi, k)
+	}
 	threshold, maxCandidates := smallestPositive[T](), max(2*k, minCandidateCapacity)
 	if hi-lo > maxCandidates {
 		threshold, maxCandidates = s.estimateThreshold(st, lo, hi, k)
@@ -282,9 +287,8 @@ func partitionAtLeast(keys []uint64, bound uint64) int {
 	return n
 }
 
-// estimateThreshold samples the coordinates [lo, hi). It returns a threshold that slightly more
-// than k of them should reach, and the maximum number of candidates to expect.
-func (s *topKSelector[T]) estimateThreshold(st *feedbackStep[T], lo, hi, k int) (threshold T, maxCandidates int) {
+// drawSample returns the magnitudes of a stratified sample of the coordinates [lo, hi).
+func (s *topKSelector[T]) drawSample(st *feedbackStep[T], lo, hi int) []T {
 	n := hi - lo
 	m := min(max(n/64, 1024), maxSampleSize) &^ (sampleRunLength - 1)
 	if s.sample == nil {
@@ -299,6 +303,14 @@ func (s *topKSelector[T]) estimateThreshold(st *feedbackStep[T], lo, hi, k int) 
 	for i, v := range sample {
 		sample[i] = abs(v)
 	}
+	return sample
+}
+
+// estimateThreshold samples the coordinates [lo, hi). It returns a threshold that slightly more
+// than k of them should reach, and the maximum number of candidates to expect.
+func (s *topKSelector[T]) estimateThreshold(st *feedbackStep[T], lo, hi, k int) (threshold T, maxCandidates int) {
+	sample := s.drawSample(st, lo, hi)
+	n, m := hi-lo, len(sample)
 	// About m*k/n of the k largest fall into the sample. A margin of five standard deviations is
 	// nearly always enough, both for the threshold and for the number of candidates.
 	expect := float64(m) * float64(k) / float64(n)

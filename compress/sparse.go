@@ -86,6 +86,9 @@ func maxSparseBytes[T vec.Float](v Values, n, k int) int {
 func (enc *Encoder[T]) appendSparse(dst []byte, h *Header, v Values, idx []uint32, p []T) ([]byte, float64) {
 	h.Kind = KindSparse
 	dst, lost := enc.appendSelectedValues(dst, h, v, idx, p)
+	if len(enc.selectedBitmap) > 0 && len(idx) > 0 && riceLowBits(int(h.Length), len(idx)) == 0 { // such a code is the bitmap
+		return append(dst, enc.selectedBitmap[:idx[len(idx)-1]/8+1]...), lost
+	}
 	return appendRice(dst, int(h.Length), idx), lost
 }
 

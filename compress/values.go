@@ -123,7 +123,8 @@ func appendGroup[T vec.Float](dst []byte, b int, x []T) []byte {
 		dst = append(dst, (codes[i]-offset)|(codes[i+1]-offset)<<4)
 	}
 	for i := 0; i < len(x) && b == 2; i += 4 {
-		dst = append(dst, (codes[i]-offset)|(codes[i+1]-offset)<<2|(codes[i+2]-offset)<<4|(codes[i+3]-offset)<<6)
+		four := binary.LittleEndian.Uint32(codes[i:]) - uint32(offset)*0x01010101
+		dst = append(dst, byte(four*0x01041040>>24)) // the product has code j at bit 24 + 2j
 	}
 	return dst
 }
@@ -160,6 +161,9 @@ func leastSquaresScale[T vec.Float](a, levels T, x []T) T {
 	half := halfInverse(a)
 	if half == 0 {
 		return 0
+	}
+	if xc, cc, isExact := sumCodesExactly(x, half, levels); isExact {
+		return T(xc / cc)
 	}
 	var buffer [valuesPerGroup]T
 	var codes [valuesPerGroup]byte
@@ -229,6 +233,9 @@ func readValues[T vec.Float](x []T, v Values, b []byte, first int, weight T) {
 		decoded[code] = T(a * T(2*code-levels))
 	}
 	done := 0
+	if bits == 2 {
+		done = readTwoBitGroups(x, b, &decoded)
+	}
 	for ; bits == 4 && done+8 <= len(x); done += 8 {
 		w, y := binary.LittleEndian.Uint32(b[done>>1:]), (*[8]T)(x[done:])
 		y[0], y[1], y[2], y[3] = decoded[w&15], decoded[w>>4&15], decoded[w>>8&15], decoded[w>>12&15]
