@@ -52,6 +52,31 @@ func chooseWaitInterval(began time.Time) time.Duration {
 	return min(pollInterval+time.Since(began)/20, MaxWaitInterval)
 }
 
+// minEndingInterval is the time between two observations of a script's run that is about to end.
+const minEndingInterval = 200 * time.Millisecond
+
+// endForecast shortens the time between the observations of a script's run, whose user waits for the result.
+type endForecast struct {
+	firstAt, lastAt     time.Time // of the first and the newest progress
+	firstDone, lastDone float64
+}
+
+// limitInterval returns at most half of the time that the run should still take. Once that has passed, as during a
+// long validation, the interval grows again. The status may be nil.
+func (f *endForecast) limitInterval(interval time.Duration, s *web.Status, now time.Time) time.Duration {
+	if s != nil && f.firstAt.IsZero() {
+		f.firstAt, f.firstDone = now, s.Done
+	}
+	if s != nil && s.Done > f.lastDone {
+		f.lastAt, f.lastDone = now, s.Done
+	}
+	if f.lastDone <= f.firstDone {
+		return interval
+	}
+	left := f.lastAt.Sub(f.firstAt).Seconds()*(1-f.lastDone)/(f.lastDone-f.firstDone) - now.Sub(f.lastAt).Seconds()
+	return time.Duration(min(interval.Seconds(), minEndingInterval.Seconds()+max(left/2, -left/20)) * float64(time.Second))
+}
+
 // warningCheck decides when Wait reads the logs for the warnings that no node has: those of a private run,
 // and of workers up to release 0.7.0. Most come with the first round or evaluation of a process, and logs are
 // large, so it reads them once.
@@ -195,6 +220,7 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, sty
 		defer style.Footer.Show()
 	}
 	logs := logReader{launch: l, copyLogs: b.CopyLogs, shown: l.ShownFindings()}
+	var forecast endForecast
 	for began := time.Now(); ; {
 		s, err := l.observeSettled(ctx, term, b, printer)
 		switch {
@@ -232,7 +258,11 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, sty
 		case s.Status != nil:
 			printer.printProgress(s.Status)
 		}
-		if err := AwaitDelay(ctx, min(chooseWaitInterval(began), maxInterval)); err != nil {
+		interval := min(chooseWaitInterval(began), maxInterval)
+		if printer.script != nil {
+			interval = forecast.limitInterval(interval, s.Status, time.Now())
+		}
+		if err := AwaitDelay(ctx, interval); err != nil {
 			return err
 		}
 	}
