@@ -22,6 +22,7 @@ import (
 	"weir/coordinator/web"
 	"weir/internal/capacity"
 	"weir/internal/dirlock"
+	"weir/internal/ending"
 	"weir/internal/forkjoin"
 	"weir/ledger"
 	"weir/problem"
@@ -281,7 +282,7 @@ func (n *node[T]) sizeForModelLocked() {
 		return
 	}
 	n.problemDigests = []string{n.state.Problem.Digest(), n.state.Problem.FirstDigest()}
-	n.state.Model.UseCores(runtime.GOMAXPROCS(0), forkjoin.RunAll)
+	n.state.Model.UseCores(countCommitCores(&n.cfg.Run, runtime.GOMAXPROCS(0)), forkjoin.RunAll)
 	n.downloads.resetVersionsLocked(n.state)
 	if l := n.leader.Load(); l != nil {
 		l.updateQueue.bufferQuota.resize(n.state.Model.Dense())
@@ -353,11 +354,29 @@ func (n *node[T]) serve(ctx context.Context) error {
 	if level == zap.ErrorLevel && n.statusView.Load().run.Version > 0 {
 		n.log.Info(replica.AdviseAfterEnd(stopped, n.cfg.Run.Rules()))
 	}
-	if err := n.quorum.Snapshot(); err != nil { // lets a restarted node see, without a quorum, that the run has finished
-		n.log.Warn("cannot take the final snapshot", zap.Error(err))
-	}
+	n.takeFinalSnapshot(ending.Reason(stopped))
 	n.keepServingAfterRun(ctx)
 	return shutdownError(ctx)
+}
+
+// takeFinalSnapshot lets a restarted node see, without a quorum, that the run has finished. The launch of an
+// asynchronous script reads that from the summary, and would wait for several models to be written only to delete them.
+func (n *node[T]) takeFinalSnapshot(stopped ending.Reason) {
+	if n.cfg.Run.Problem.IsAsynchronous() && stopped.IsComplete() {
+		return
+	}
+	if err := n.quorum.Snapshot(); err != nil {
+		n.log.Warn("cannot take the final snapshot", zap.Error(err))
+	}
+}
+
+// countCommitCores returns the cores that a commit may use. A node of an asynchronous script shares its machine with
+// that script's data loader, which continues meanwhile.
+func countCommitCores(run *config.Config, available int) int {
+	if run.Problem.IsAsynchronous() {
+		return min(available, max(2, available/4))
+	}
+	return available
 }
 
 // serveDownloads runs the download server, once the run has its id, until ctx is done.

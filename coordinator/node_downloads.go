@@ -28,6 +28,8 @@ type downloadServer[T vec.Float] struct {
 
 	source   *versionSource[T]
 	versions versionStore[T] // set once, when the problem is known; guarded by node.mu
+
+	initialDigest string // of version 0; empty until a worker has asked; guarded by node.mu
 }
 
 // resetVersionsLocked starts over with the newest version of a state that has its problem.
@@ -99,10 +101,14 @@ func (d *downloadServer[T]) offerDownload(worker string, want protocol.Want) (an
 	if hasProblem {
 		version = state.Model.Newest().Number
 	}
+	matchesInitial := hasProblem && version == 0 && want.InitialDigest != "" && want.InitialDigest == d.digestInitialModelLocked()
 	d.source.mu.Unlock()
 	if !hasProblem || version < want.AtLeast {
 		o.Version = version
 		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
+	}
+	if matchesInitial {
+		return protocol.AppendOffer(nil, protocol.Offer{Node: d.cfg.Node, MatchesInitial: true}, nil), uselessMessageCost
 	}
 	s := d.deltaDownloadLocked(want, version, whole)
 	if s == nil {
@@ -125,6 +131,14 @@ func (d *downloadServer[T]) offerDownload(worker string, want protocol.Want) (an
 	o.Version, o.Whole, o.Bytes, o.Behind = s.Version, s.Whole, s.size(), false
 	s.startDownload(worker, len(first))
 	return protocol.AppendOffer(nil, o, first), 0
+}
+
+// digestInitialModelLocked returns the digest of version 0, which must be the newest. The caller must hold node.mu.
+func (d *downloadServer[T]) digestInitialModelLocked() string {
+	if d.initialDigest == "" {
+		d.initialDigest = d.source.stateLocked().Model.Digest()
+	}
+	return d.initialDigest
 }
 
 // handlePartRequest answers a protocol.NodeRequest, and returns the token cost for the worker's rate

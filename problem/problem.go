@@ -34,11 +34,16 @@ type Problem[T Float] interface {
 // distinguish the two.
 func Initial[T Float](p Problem[T]) ([]T, error) {
 	x := make([]T, p.Describe().Dim)
+	return x, FillInitial(p, x)
+}
+
+// FillInitial is like Initial for a given vector.
+func FillInitial[T Float](p Problem[T], x []T) error {
 	err := p.Start(x)
 	for i := range x {
 		x[i] += 0
 	}
-	return x, err
+	return err
 }
 
 // Each is a parallel for loop: it calls do(0) ... do(parts-1), in any order and possibly

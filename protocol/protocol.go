@@ -448,6 +448,8 @@ type Want struct {
 	Have    uint64 // 1 + the version that the requester has; 0 for none
 	AtLeast uint64
 	Most    int `json:",omitzero"` // maximum bytes that may follow the Offer; 0 requests all of part 0
+	// InitialDigest is the ledger.Digest of a model that the requester expects version 0 to be.
+	InitialDigest string `json:",omitzero"`
 }
 
 // Offer is the reply to a Want. It describes the download, and is followed by the first part.
@@ -461,6 +463,8 @@ type Offer struct {
 	Wait    int64 `json:",omitzero"` // nanoseconds to wait before retrying
 	// Pieces is set if the node supports byte ranges (Want.Most and Part.Most).
 	Pieces bool `json:",omitzero"`
+	// MatchesInitial is set if version 0 is the newest, and has Want.InitialDigest. There is nothing to download.
+	MatchesInitial bool `json:",omitzero"`
 }
 
 // Part is a request for one part of an Offer: up to Most bytes from the offset From. A node without

@@ -18,7 +18,8 @@ type download[T vec.Float] struct {
 	request protocol.Want
 	decoder *versionDecoder[T] // the progress of an interrupted attempt; nil if there is none
 	// sawInvalidBytes keeps further attempts to one node, in case the nodes encode the version differently.
-	sawInvalidBytes bool
+	sawInvalidBytes      bool
+	hasTriedInitialModel bool // see download_initial.go
 
 	// The result of the latest attempt.
 	bytes      int
@@ -38,6 +39,9 @@ func (r *modelReader[T]) fetchVersion(
 	if d.err = r.downloadFromAnyNode(ctx, conn, s, d); d.err != nil || d.nodeBehind {
 		return
 	}
+	if d.decoder == nil { // the target holds version 0 already
+		return
+	}
 	d.target.Number, d.bytes, d.deltaSizes = d.decoder.offer.Version, d.decoder.decodedBytes, d.decoder.deltaSizes
 	if rest := pace(d.bytes) - time.Since(began); rest > 0 {
 		d.err = sleep(ctx, rest)
@@ -50,6 +54,9 @@ func (r *modelReader[T]) downloadFromAnyNode(ctx context.Context, conn transport
 		return err
 	}
 	offer, first := answer.Offer, answer.firstBytes
+	if offer.MatchesInitial && d.request.InitialDigest != "" {
+		return nil
+	}
 	from := downloadSource{conn: transport.ConnTo(conn, offer.Node), subject: s.FetchFrom(offer.Node), hasPieces: true}
 	if d.canResumeAt(offer) {
 		if err := d.downloadRest(ctx, &r.link, from); d.decoder != nil {
@@ -64,6 +71,7 @@ func (r *modelReader[T]) downloadFromAnyNode(ctx context.Context, conn transport
 	if err := r.validateDownloadOffer(offer, d.request.Have); err != nil {
 		return err
 	}
+	d.request.InitialDigest = "" // the decoder overwrites that model
 	decoder := r.newDecoder(d.target.X, d.base, offer)
 	if err := decoder.write(first); err != nil {
 		return err

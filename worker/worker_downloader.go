@@ -138,8 +138,11 @@ func (w *worker[T]) startDownloadIfNeeded() {
 			return time.Duration(w.emulator.fleet.Down(w.Clients[0], d.request.AtLeast, bytes))
 		}
 	}
-	subjects := w.leader.subjects
+	subjects, mayHaveInitialModel := w.leader.subjects, w.mayHaveInitialModel(d)
 	w.goroutines.Go(func() {
+		if mayHaveInitialModel {
+			d.offerInitialModel(w.problem, w.Log)
+		}
 		w.downloader.reader.fetchVersion(w.ctx, w.Conn, subjects, d, pace)
 		w.downloader.results <- d
 	})
