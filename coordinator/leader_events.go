@@ -133,7 +133,9 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	}
 	for _, a := range d.Cancel {
 		l.clientsToNotify[a.Client] = true
-		l.n.alarms.RecordVerdict(a.Client, a.Seq, ledger.TooOld)
+		if e.Command.Kind != ledger.Flush || !l.n.cfg.Run.Problem.IsAsynchronous() { // a restarting script is not late
+			l.n.alarms.RecordVerdict(a.Client, a.Seq, ledger.TooOld)
+		}
 		l.updateQueue.dropEarlyUpdate(clientRound{a.Client, a.Seq})
 		l.uploads.cancelUpload(a.Client, a.Seq)
 	}

@@ -26,7 +26,7 @@ func (l *leader[T]) decideProgressLocked(s *replica.State[T]) replica.Progress {
 	f := replica.Facts{
 		Report: func(id uint32) replica.Standing { return l.findReportedStanding(s, id) }, IsConnected: l.sessions.isConnected,
 		Held: l.attendance.listHeld(), Overdue: l.waits.overdueClients, IsRestarting: l.attendance.isPaused(),
-		Failure: l.failures.stopReason,
+		Failure: l.failures.stopReason, Scripts: l.sessions.readView().scripts,
 	}
 	if s.Ledger.Stopped() != "" {
 		f.IsEvaluated, f.HasFinalDownloads = l.n.evalQueue.isEvaluatedLocked(s.Ledger.Version()), l.finalDownloads.arePending.Load()

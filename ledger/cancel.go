@@ -36,18 +36,22 @@ func (l *Ledger) cancelStaleRounds(d *Decision) {
 	for len(l.cancellableRounds) > 0 && l.config.Staleness.CutOff(l.version-l.cancellableRounds[0].baseVersion) {
 		b := l.cancellableRounds[0]
 		l.cancellableRounds = l.cancellableRounds[1:]
-		if l.hasRoundEnded(b) {
-			continue
+		if !l.hasRoundEnded(b) {
+			l.cancelRound(d, b)
 		}
-		k := &l.clients[b.client]
-		if k.phase == training {
-			l.activeClientCount--
-		}
-		choice := l.endRound(k).Choice
-		l.memory.MarkAbsent(b.client)
-		l.markIdle(b.client, k)
-		d.Cancel = append(d.Cancel, Assignment{Client: b.client, Seq: b.seq, Base: b.baseVersion, Choice: choice})
 	}
+}
+
+// cancelRound ends a round that is in progress, and makes its client idle.
+func (l *Ledger) cancelRound(d *Decision, b startedRound) {
+	k := &l.clients[b.client]
+	if k.phase == training {
+		l.activeClientCount--
+	}
+	choice := l.endRound(k).Choice
+	l.memory.MarkAbsent(b.client)
+	l.markIdle(b.client, k)
+	d.Cancel = append(d.Cancel, Assignment{Client: b.client, Seq: b.seq, Base: b.baseVersion, Choice: choice})
 }
 
 // appendCancellableRounds encodes the rounds in progress that staleness.cutoff may cancel.

@@ -31,6 +31,19 @@ func (l *Ledger) awaitsStraggler() bool {
 	return l.scriptWindow.AwaitsStragglers && slices.ContainsFunc(l.clients, func(k clientState) bool { return k.phase == straggling })
 }
 
+// cancelScriptRounds cancels the rounds that a Flush has left behind, whose scripts restart. They have taken no step of them, and
+// could not take a round of an epoch that is over. The ledger does not keep their base, so it names the newest possible one.
+func (l *Ledger) cancelScriptRounds(d *Decision) {
+	if !l.config.IsAsynchronous || l.stopReason != "" {
+		return
+	}
+	for id := range uint32(len(l.clients)) {
+		if k := &l.clients[id]; k.phase == straggling {
+			l.cancelRound(d, startedRound{id, k.seq, l.version - 1})
+		}
+	}
+}
+
 // startGraceOnSteps starts the grace period of a script's window.
 func (l *Ledger) startGraceOnSteps(now int64) {
 	if l.scriptWindow.QuorumSteps == 0 || l.graceDeadline != aggregate.Never {

@@ -47,6 +47,19 @@ func TestALateUpdateJoinsALaterVersionByItsSteps(t *testing.T) {
 	}
 }
 
+func TestAFlushGivesARestartingScriptACurrentRound(t *testing.T) {
+	l, _ := startScript(2)
+	l.PlanWindow(ScriptWindow{AwaitsStragglers: true})
+	l.Apply(Command{Kind: Admit, Time: 1, Client: 0, Seq: 1, Steps: 4})
+	d := l.Apply(Command{Kind: Flush, Time: 2, Seq: 1})
+	if d.Commit == nil || len(d.Cancel) != 1 || d.Cancel[0].Client != 1 || len(d.Assign) != 2 || l.CountOpenRounds() != 2 {
+		t.Fatalf("got %+v", d)
+	}
+	if d := l.Apply(Command{Kind: Admit, Time: 3, Client: 1, Seq: 1, Steps: 4}); d.Verdict == Admitted {
+		t.Fatal("the update of a cancelled round has counted")
+	}
+}
+
 // Clients arrive, repeat themselves, leave and return at random, and the ledger is restored after every command.
 func TestNoUpdateOfAScriptCountsTwice(t *testing.T) {
 	for seed := range uint64(50) {

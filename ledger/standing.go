@@ -78,7 +78,10 @@ func (l *Ledger) Standing(id uint32) Standing {
 func (l *Ledger) Gathered() int { return len(l.windowUpdates) }
 
 // HasOpenRounds reports whether the update of any round is awaited.
-func (l *Ledger) HasOpenRounds() bool { return len(l.inFlightRounds) > len(l.freeInFlightIndices) }
+func (l *Ledger) HasOpenRounds() bool { return l.CountOpenRounds() > 0 }
+
+// CountOpenRounds returns the number of clients whose update is awaited.
+func (l *Ledger) CountOpenRounds() int { return len(l.inFlightRounds) - len(l.freeInFlightIndices) }
 
 // CanAdvanceByTime reports whether the passing of time alone will commit a version or stop the run.
 // Due does not tell: the deadline of an empty window expires again and again, without effect.

@@ -143,6 +143,7 @@ func (l *Ledger) flushWindow(d *Decision, c Command) {
 	if c.Seq == l.version+1 && len(l.windowUpdates) > 0 && !l.trySealWindow(sealedWhenFull, c.Time) {
 		l.windowCount++
 		l.commitWindow(d, c.Time)
+		l.cancelScriptRounds(d)
 	}
 }
 

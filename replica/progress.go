@@ -7,6 +7,7 @@ import (
 
 	"weir/internal/ending"
 	"weir/internal/finding"
+	"weir/internal/phase"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
@@ -31,6 +32,8 @@ type Facts struct {
 	Held         []uint32 // present clients without a worker, whose rounds the leader keeps open
 	Overdue      []uint32 // clients whose rounds take far longer than usual, while others wait
 	IsRestarting bool     // all workers were away, and the time for their return has not passed
+
+	Scripts []phase.Status // of the scripts that call weir.prepare
 
 	IsEvaluated       bool // the evaluation of the newest version is in the log, or on its way there
 	HasEvaluator      bool // somebody can evaluate, or may still reconnect
@@ -67,6 +70,9 @@ func (d *progressDecision[T]) decideProgress() Progress {
 	if !l.HasOpenRounds() {
 		return d.decideWithoutRounds()
 	}
+	if d.awaitsOnlyRestarts() {
+		return newFlush(l)
+	}
 	if heard, needed := l.WarmUp(); heard < needed && l.Version() > 0 {
 		return Progress{Wait: &Wait{Code: WaitForWarmUp, Needed: needed - heard}}
 	}
@@ -74,6 +80,27 @@ func (d *progressDecision[T]) decideProgress() Progress {
 }
 
 func newStop(why string) Progress { return Progress{Due: ledger.Command{Kind: ledger.Stop, Why: why}} }
+
+func newFlush(l *ledger.Ledger) Progress {
+	return Progress{Due: ledger.Command{Kind: ledger.Flush, Seq: l.Version() + 1}}
+}
+
+// awaitsOnlyRestarts reports whether an asynchronous round should close without its restarting scripts. They may miss a validation
+// then. So it needs a script that has never crashed, whose files can be delivered in place of theirs.
+func (d *progressDecision[T]) awaitsOnlyRestarts() bool {
+	l, restarting, hasWholeScript := d.run.Ledger, 0, false
+	if len(d.facts.Scripts) == 0 || !d.run.config.Problem.IsAsynchronous() {
+		return false
+	}
+	for _, script := range d.facts.Scripts {
+		standing := l.Standing(script.Client)
+		if standing.Awaited && script.Name == phase.Restarting {
+			restarting++
+		}
+		hasWholeScript = hasWholeScript || standing.Waiting && script.Crashes == 0
+	}
+	return hasWholeScript && restarting == l.CountOpenRounds()
+}
 
 // NeedsFinalEvaluation reports whether a stopped run has yet to evaluate its model. A finished run
 // has written its rows, so a later leader cannot see that evaluation.
@@ -188,7 +215,7 @@ func (d *progressDecision[T]) decideWithoutRounds() Progress {
 	case hasFinished && hasBudgets:
 		return newStop(ledger.StoppedByBudget)
 	case (hasFinished || isCorrected) && l.Gathered() > 0 && !d.run.config.Privacy.Enabled():
-		return Progress{Due: ledger.Command{Kind: ledger.Flush, Seq: l.Version() + 1}}
+		return newFlush(l)
 	case hasFinished:
 		return newStop(ledger.StoppedByScripts)
 	case isCorrected && len(clients[Excluded]) > 0:

@@ -8,7 +8,9 @@ import (
 	"testing"
 
 	"weir/config"
+	"weir/internal/phase"
 	"weir/ledger"
+	"weir/problem"
 	"weir/problem/none"
 )
 
@@ -19,7 +21,11 @@ func playScenario(t *testing.T, sets, steps string) string {
 		t.Fatal(err)
 	}
 	r := &privateRun{State: newPrivateState(t, cfg), t: t}
-	opening, _ := Opening(none.New(3, 1))
+	clients := none.New(3, 1)
+	if cfg.Problem.IsPrepared() {
+		clients.Timeline = &problem.Timeline{Steps: 100, Epoch: 2}
+	}
+	opening, _ := Opening(clients)
 	r.add(append([]Entry{r.Identity()}, opening...)...)
 	var facts Facts
 	for step := range strings.SplitSeq("join 0, join 1, join 2, start, "+steps, ", ") {
@@ -33,6 +39,10 @@ func playScenario(t *testing.T, sets, steps string) string {
 			r.send(id, []float32{1})
 		case "hold":
 			facts.Held = append(facts.Held, id)
+		case "train", "crash", "recover":
+			status := map[string]phase.Status{"crash": {Name: phase.Restarting, Crashes: 1}, "recover": {Crashes: 1}}[verb]
+			status.Client = id
+			facts.Scripts = append(facts.Scripts, status)
 		case "restart":
 			facts.IsRestarting, facts.IsConnected = true, func(client uint32) bool { return client == id }
 		default:
@@ -91,6 +101,21 @@ func TestTheManualExplainsEveryWait(t *testing.T) {
 	for _, code := range WaitCodes {
 		if !strings.Contains(string(page), fmt.Sprintf("\n| `%s` |", code)) {
 			t.Errorf("no row for %s (%v)", code, err)
+		}
+	}
+}
+
+func TestAScriptsRoundDoesNotWaitForARestart(t *testing.T) {
+	const waiting = "problem={kind: program, prepared: true}; aggregate.kind=fedavg"
+	const asynchronous = waiting + "; problem.asynchronous=true"
+	for _, c := range [][3]string{
+		{asynchronous, "send 0, send 1, train 0, train 1, crash 2", "flush"},
+		{asynchronous, "send 0, train 0, train 1, crash 2", "advance"},
+		{asynchronous, "send 0, send 1, recover 0, recover 1, crash 2", "advance"},
+		{waiting, "send 0, send 1, train 0, train 1, crash 2", "advance"},
+	} {
+		if got := playScenario(t, c[0], c[1]); got != c[2] {
+			t.Errorf("%s: %s: got %q, want %q", c[0], c[1], got, c[2])
 		}
 	}
 }

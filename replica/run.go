@@ -60,7 +60,7 @@ func (r *Run[T]) Decide(c ledger.Command, update ...[]byte) *ledger.Decision {
 	if r.Ledger.IsResized(&c) && !r.Journal.HidesSizes {
 		r.Journal.raiseFinding(checkResize(&c, r.Ledger))
 	}
-	if c.Kind == ledger.Flush && c.Seq == r.Ledger.Version()+1 && len(r.Journal.Exhausted) == 0 &&
+	if c.Kind == ledger.Flush && c.Seq == r.Ledger.Version()+1 && len(r.Journal.Exhausted) == 0 && !r.Ledger.HasOpenRounds() &&
 		semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
 		r.Journal.Absences.Flushes++
 	}
