@@ -81,6 +81,16 @@ def test_a_late_site_catches_up_with_steps_and_epochs(own_classes):
     assert late.param_groups[0]["lr"] == optimizer.param_groups[0]["lr"]
 
 
+@pytest.mark.parametrize("has_lost_variables", [False, True])
+def test_an_own_rate_is_named_after_a_restart_without_keep(has_lost_variables):
+    optimizer = make_optimizer()
+    following = TimelineSchedulers(optimizer, [])
+    take_findings()
+    optimizer.param_groups[0]["lr"] = 0.01
+    following.check_between_epochs(has_lost_variables=has_lost_variables)
+    assert ["keep=" in finding["text"] for finding in take_findings()] == [True] * has_lost_variables
+
+
 def test_what_depends_on_a_sites_own_count_is_refused(own_classes):
     optimizer = make_optimizer()
     first, second, plateau = (

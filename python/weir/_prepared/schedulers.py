@@ -186,10 +186,18 @@ class TimelineSchedulers:
             return None
         return float(judges[0].optimizer.param_groups[0]["lr"])
 
-    def check_between_epochs(self) -> None:
-        """Names a rate that the script sets itself, if this site has not seen all of its epochs."""
+    def check_between_epochs(self, *, has_lost_variables: bool) -> None:
+        """Names a rate that the script sets itself, if this process has not seen all epochs."""
         if self._has_missed and self.own_rates.have_changed():
             _warn_of_lag("the script's own code")
+        elif has_lost_variables and self.own_rates.have_changed():
+            warn(
+                "scheduler_not_caught_up",
+                "the script sets its learning rate between epochs, and has started again. If it "
+                "computes the rate from a variable of its own, that has begun afresh: name it in "
+                "weir.prepare(..., keep=[...])",
+                "lost variables",
+            )
 
     def release(self) -> None:
         """Leaves the schedulers to the script, after the run."""

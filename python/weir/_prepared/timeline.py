@@ -388,7 +388,7 @@ class Timeline:
 
     def _begin_round(self) -> _Round:
         assert self._request is not None
-        self._schedulers.check_between_epochs()
+        self._schedulers.check_between_epochs(has_lost_variables=self._has_lost_variables)
         module = self._requests.module
         module.follow(module.index.model)
         before, self._validated_weights = self._validated_weights, None
