@@ -1,11 +1,10 @@
-"""Fine-tunes all of MiniLM alone, with DDP over gloo, or in weir, on four hosts with shaped links.
+"""Fine-tunes all of MiniLM alone, with DDP over gloo, or with weir run, on four shaped links.
 
     python scripts/methodbench/beside_ddp.py DATA FOLDER alone|ddp|weir [--mbit 100] [--steps N]
 
-It prints the final model's losses, the time, and the bytes that the hosts have sent. weir runs as a
-launch over ssh, with the methods of shared-data.yaml. Halfway, one host loses power and boots
-again. DATA has the data set shakespeare. It needs torch, transformers and PyYAML, and for the hosts
-root and `tests/launch/hostlab install`. HOSTLAB may name the folder of their lab.
+It prints the final model's losses, the time, and the bytes that the hosts have sent. DATA has the
+data set shakespeare. It needs torch and transformers, and for the hosts root and
+`tests/launch/hostlab install`. HOSTLAB may name the folder of their lab.
 """
 
 import argparse
@@ -25,16 +24,15 @@ import minilm
 import torch
 import transformers
 from huggingface_hub.constants import HF_HUB_CACHE
-from simulation import read_methods
 
 import weir
 from weir.running import binary
 
 HERE = Path(__file__).resolve().parent
 HOSTLAB = HERE.parents[1] / "tests/launch/hostlab"
-HOSTS, LOST_HOST = (1, 2, 3, 4), 4  # the first three have weir's nodes too
+HOSTS = (1, 2, 3, 4)
 SCRIPT_STEPS, BATCH, STEP_SECONDS = 1200, 4, 0.5
-DEFAULT_STEPS = {"alone": SCRIPT_STEPS, "ddp": SCRIPT_STEPS // 3, "weir": 2 * SCRIPT_STEPS}
+DEFAULT_STEPS = {"alone": SCRIPT_STEPS, "ddp": SCRIPT_STEPS // 3, "weir": SCRIPT_STEPS}
 TIMEOUT_SECONDS = 7200
 SETUP = "export " + " ".join(
     [
@@ -53,7 +51,7 @@ class Hosts:
     """The machines of tests/launch/hostlab, each behind a link of the same rate."""
 
     def __init__(self, folder: Path, mbit: float) -> None:
-        self.folder, self.mbit, self.bytes_of_cut_links = folder, mbit, 0
+        self.mbit = mbit
         self.environment = os.environ | {"HOSTLAB": str(folder)}
 
     def control(self, *args: object) -> str:
@@ -74,18 +72,10 @@ class Hosts:
             self.run("sh", "-c", f"tc qdisc add dev v{host} {shape}")
             self.run("ssh", f"n{host}", f"tc qdisc add dev eth0 {shape}")
 
-    def count_sent_bytes(self, hosts: tuple[int, ...] = HOSTS) -> int:
-        rows = map(str.split, self.run("cat", "/proc/net/dev").replace(":", " ").splitlines())
-        return sum(int(row[1]) for row in rows if row[0] in [f"v{host}" for host in hosts])
-
-    def reboot(self, host: int) -> None:
-        self.bytes_of_cut_links += self.count_sent_bytes((host,))
-        self.control("cut", host)
-        self.control("boot", host)
-        self.shape_link(host)
-
     def describe_traffic(self) -> str:
-        return f"{(self.count_sent_bytes() + self.bytes_of_cut_links) / 1e6:.0f} MB"
+        rows = map(str.split, self.run("cat", "/proc/net/dev").replace(":", " ").splitlines())
+        sent = sum(int(row[1]) for row in rows if row[0] in [f"v{host}" for host in HOSTS])
+        return f"{sent / 1e6:.0f} MB"
 
 
 @contextlib.contextmanager
@@ -123,31 +113,17 @@ def train_with_ddp(hosts: Hosts) -> Weights:
     return weights
 
 
-def train_in_weir(hosts: Hosts, budget: int, overrides: list[str]) -> Weights:
-    config = read_methods("shared-data") | {
-        "problem": {"kind": "program", "command": [sys.executable, "train.py"], "isolate": True},
-        "clients": {"count": len(HOSTS), "concurrency": len(HOSTS)},
-        "stop": {"steps": budget},
-    }
-    Path("train.yaml").write_text(json.dumps(config))
-    launch, names = (binary(), "launch"), [f"n{host}" for host in HOSTS]
-    flags = ["--name=train", f"--setup={SETUP}", *(f"--set={text}" for text in overrides)]
-    hosts.run(*launch, "ssh", "train.yaml", *names, *flags)
+def train_in_weir(hosts: Hosts, overrides: list[str]) -> Weights:
+    flags = ["--hosts=" + ",".join(f"n{host}" for host in HOSTS), f"--setup={SETUP}", "--out=run"]
+    flags += [f"--set={text}" for text in overrides]
     began = time.monotonic()
-    hosts.run(*launch, "start", "launches/train")
-    time.sleep(budget / len(HOSTS) * STEP_SECONDS / 2)
-    hosts.reboot(LOST_HOST)
-    hosts.run(*launch, "start", "launches/train")
-    while not any(hosts.folder.glob("home/n?/weir-launches/**/summary.json")):
-        if time.monotonic() - began > TIMEOUT_SECONDS:
-            sys.exit("the run is too slow, or has failed")
-        time.sleep(0.5)
-    print(f"{time.monotonic() - began:.0f} s from weir launch start to the run's end")
+    hosts.run(binary(), "run", *flags, "--", sys.executable, "train.py")
+    print(f"{time.monotonic() - began:.0f} s for the whole command")
     print(hosts.describe_traffic(), flush=True)
-    print(hosts.run(*launch, "wait", "launches/train"))
-    record = weir.read(next(Path("runs").iterdir()))
-    print(f"{record.summary['virtual_seconds']:.0f} s on the run's clock")
-    return record.state_dict()
+    summary = weir.read("run").summary
+    print(f"{summary['virtual_seconds']:.0f} s on the run's clock")
+    weights: Weights = torch.load("run/output/model.pt")
+    return weights
 
 
 def measure_loss(weights: Weights, passages: torch.Tensor) -> float:
@@ -165,7 +141,7 @@ def main() -> None:
     parser.add_argument("folder", type=Path, help="a new folder for the logs and the state")
     parser.add_argument("method", choices=DEFAULT_STEPS)
     parser.add_argument("--mbit", type=float, default=100, help="0 leaves the links unshaped")
-    parser.add_argument("--steps", type=int, help="for weir, those of all hosts together")
+    parser.add_argument("--steps", type=int)
     parser.add_argument("--batch", type=int, default=BATCH, help="the samples of a host's step")
     parser.add_argument("--lr", type=float, default=1e-4)
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="for weir")
@@ -183,7 +159,7 @@ def main() -> None:
     torch.save(training.clone(), "passages.pt")
     settings = {"model": minilm.MODEL, "classes": minilm.CLASSES, "lr": args.lr}
     settings["batch"] = args.batch
-    settings["steps"] = SCRIPT_STEPS if args.method == "weir" else steps
+    settings["steps"] = steps
     settings["step_seconds"] = 0 if args.method == "alone" else STEP_SECONDS
     Path("settings.json").write_text(json.dumps(settings))
 
@@ -193,7 +169,7 @@ def main() -> None:
         lab = Path(os.environ.get("HOSTLAB", project.parent / "lab"))
         with open_hosts(lab, args.mbit) as hosts:
             is_ddp = args.method == "ddp"
-            weights = train_with_ddp(hosts) if is_ddp else train_in_weir(hosts, steps, args.set)
+            weights = train_with_ddp(hosts) if is_ddp else train_in_weir(hosts, args.set)
     losses = [measure_loss(weights, passages) for passages in (validation, test)]
     print("validation loss {:.3f}, test loss {:.3f}".format(*losses))
 

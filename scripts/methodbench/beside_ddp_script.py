@@ -1,4 +1,4 @@
-"""The script of beside_ddp.py. It fine-tunes all of MiniLM alone, under torchrun, or in weir.
+"""The script of beside_ddp.py. It fine-tunes all of MiniLM alone, under torchrun, or with weir run.
 
 It reads settings.json and passages.pt from its folder. Every step is padded to a fixed time, so
 that hosts which share a few cores behave like machines of their own.
@@ -14,7 +14,6 @@ import transformers
 
 import weir
 
-run = weir.join(standalone=True)
 settings = json.loads(Path("settings.json").read_text())
 rank, ranks = int(os.environ.get("RANK", "0")), int(os.environ.get("WORLD_SIZE", "1"))
 steps = settings["steps"]
@@ -29,10 +28,10 @@ if ranks > 1:
     trained = torch.nn.parallel.DistributedDataParallel(
         model, init_sync=False, gradient_as_bucket_view=True
     )
-torch.manual_seed(run.seed + rank)
+torch.manual_seed(rank)
 passages = torch.load("passages.pt")
-sampler = torch.utils.data.DistributedSampler(passages, ranks, rank, seed=1000 * run.client)
-batches = weir.Cycle(torch.utils.data.DataLoader(passages, settings["batch"], sampler=sampler))
+sampler = torch.utils.data.DistributedSampler(passages, ranks, rank) if ranks > 1 else None
+loader = torch.utils.data.DataLoader(passages, settings["batch"], ranks == 1, sampler)
 optimizer = torch.optim.AdamW(model.parameters(), lr=settings["lr"], fused=True)
 scheduler = transformers.get_cosine_schedule_with_warmup(optimizer, steps // 20, steps)
 step_starts: list[float] = []
@@ -44,18 +43,15 @@ def pad_step(*_: object) -> None:
 
 # The padding precedes weir's hook, so it hides none of weir's exchange, but does hide DDP's.
 optimizer.register_step_post_hook(pad_step)
-run.attach(model, optimizer, follow_budget={scheduler: steps})
-while not run.over:
+for _, rows in weir.prepare(model, optimizer, loader, scheduler).steps(steps):
     step_starts.append(time.monotonic())
-    rows = next(batches)
     loss = trained(rows[:, :-1], labels=rows[:, -1]).loss
-    run.log(loss, samples=len(rows))
     loss.backward()
     optimizer.step()
     optimizer.zero_grad()
     scheduler.step()
 
-if rank == 0 and run.clients == 1:
+if rank == 0:
     Path("times.json").write_text(json.dumps([*step_starts, time.monotonic()]))
     torch.save(model.state_dict(), "model.pt")
 if ranks > 1:
