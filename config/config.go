@@ -69,7 +69,7 @@ type Local struct {
 	Prox         float64  `yaml:"prox" method:"FedProx term" doc:"proximal term mu of FedProx, which penalises the distance from the round's starting model (Li et al. 2020)"`
 	Pipeline     int      `yaml:"pipeline" range:"[0,1]" doc:"pipeline depth: with 1, a client starts its next round while its last update is still in flight"`
 	Start        string   `yaml:"start" options:"newest,predicted" doc:"starting model of a pipelined round: the newest version, or a prediction of the next version"`
-	Overlap      int      `yaml:"overlap" before:"0" range:"[0,1000000000]" auto:"true" doc:"overlap of training and communication: the steps of its next round that a client takes while its update travels, and then carries over to the new version; for scripts that call weir.join. auto follows the measured transfer time, and is none on fast links and for other problems"`
+	Overlap      int      `yaml:"overlap" before:"0" range:"[0,1000000000]" auto:"true" doc:"overlap of training and communication: the steps of its next round that a client takes while its update travels, and then carries over to the new version; for scripts that call weir.join or weir.prepare. auto follows the measured transfer time, and is none on fast links and for other problems. It is the default with problem.asynchronous and outer.kind gain"`
 
 	Schedule schedule.Config `yaml:"schedule" doc:"learning rate schedule of the clients, by the model version that a round starts from, or by the share of stop.steps that is spent"`
 
