@@ -117,7 +117,8 @@ func (r simulatedRun) chargeRoundCost(ctx context.Context, sections runSections,
 	if err != nil {
 		return fmt.Errorf("timing a round: %w", err)
 	}
-	fmt.Fprintf(r.term.Err, "a round costs %s ms here besides its steps, and %s\n", console.FormatNumber((cost+exchange).Seconds()*1000), links)
+	fmt.Fprintf(r.term.Err, "a round costs %s ms here besides its steps, and %s\n",
+		console.FormatNumber((cost+exchange).Seconds()*1000), links)
 	if cfg.Local.HasAutoOverlap() { // an overlap hides any latency, so the script's copies are spread over a round's steps
 		copying := exchange.Seconds() / step.Seconds()
 		share := copying / timeline.EstimateRoundSteps(cost.Seconds()/step.Seconds(), copying)

@@ -74,8 +74,10 @@ func (c *Config) derivePreparedDefaults(d impliedDefaults) {
 func (c *validator) checkPrepared() {
 	script := c.Problem.findScript()
 	if c.Compress.MinParameters != 0 { // an update memory depends on its feedback rule
-		c.require(script.Asynchronous && !c.hasUpdateMemory(), "compress.min_parameters", "needs problem.asynchronous, and no aggregate.memory")
-		c.require(!c.Compress.Lossless() || !c.Compress.Down.IsLossless(), "compress.min_parameters", "needs compress.kind or compress.down")
+		c.require(script.Asynchronous && !c.hasUpdateMemory(), "compress.min_parameters",
+			"needs problem.asynchronous, and no aggregate.memory")
+		c.require(!c.Compress.Lossless() || !c.Compress.Down.IsLossless(), "compress.min_parameters",
+			"needs compress.kind or compress.down")
 	}
 	if !script.Prepared {
 		c.require(script.StepFactor == 0, "problem.step_factor", "needs problem.prepared")

@@ -119,7 +119,11 @@ func durationSection(l loadedRun) section {
 func (l loadedRun) describeDurationCoverage() string {
 	note := "Long rounds arrive staler than short ones, and a quorum, a deadline or a staleness limit drops them first."
 	if n := l.Summary.Updates.Cancelled; n > 0 {
-		note += fmt.Sprintf(" Not counted: %s that staleness.cutoff or a script's restart cancelled.", plural(n, "round"))
+		cause := "staleness.cutoff"
+		if IsPrepared(l.Loaded) {
+			cause = "a script's restart"
+		}
+		note += fmt.Sprintf(" Not counted: %s that %s cancelled.", plural(n, "round"), cause)
 	}
 	if len(l.Updates) == record.KeptUpdates {
 		note += fmt.Sprintf(" Only the first %s are counted.", plural(record.KeptUpdates, "update"))

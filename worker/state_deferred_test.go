@@ -63,7 +63,8 @@ func withCountingScript(t *testing.T, test func(t *testing.T, s *countingScript)
 			t.Fatal(err)
 		}
 		test(t, &countingScript{
-			toyProblem: toyProblem{clients: 1, dim: dim, takes: 100 * time.Millisecond}, testCluster: r, codec: codec, work: make([]float64, dim),
+			toyProblem:  toyProblem{clients: 1, dim: dim, takes: 100 * time.Millisecond},
+			testCluster: r, codec: codec, work: make([]float64, dim),
 		})
 	})
 }
@@ -166,7 +167,8 @@ func TestADamagedRoundStartIsRefused(t *testing.T) {
 		if err := os.WriteFile(roundStartPath(dir, 0), whole[:length], 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if r, err := loadRoundStart(dir, 0); (err == nil) != (length == len(whole)) || err == nil && (r.seq != 7 || string(r.state) != "state") {
+		r, err := loadRoundStart(dir, 0)
+		if (err == nil) != (length == len(whole)) || err == nil && (r.seq != 7 || string(r.state) != "state") {
 			t.Errorf("%d of %d bytes: %v, %v", length, len(whole), r, err)
 		}
 	}
