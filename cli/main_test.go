@@ -132,10 +132,9 @@ func reservePortRow(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: ports NAME")
 	}
 	for {
-		first, err := freeport.ReservePorts([]int{0})
+		row, err := freeport.ReservePorts(make([]int, 4)) // a port that is asked for by its number could go to another test too
 		ts.Check(err)
-		wanted := []int{first[0], first[0] + 1, first[0] + 2, first[0] + 3}
-		if row, err := freeport.ReservePorts(wanted); err == nil && slices.Equal(row, wanted) {
+		if slices.Equal(row, []int{row[0], row[0] + 1, row[0] + 2, row[0] + 3}) {
 			ts.Setenv(args[0], strconv.Itoa(row[0]))
 			return
 		}

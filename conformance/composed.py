@@ -36,7 +36,7 @@ VALUES = {
 
 
 def overlap_rounds(config: dict[str, Any]) -> dict[str, Any]:
-    """Gives a prepared script's config the methods of `weir run`, and links that need an overlap."""
+    """Gives a config the methods of `weir run`, and links that need an overlap."""
     config["problem"]["asynchronous"], config["outer"] = True, {"kind": "gain"}
     if speed := config["clients"].get("speed"):  # a much slower site would leave too few rounds
         speed |= {"unit": "1s", "times": [1, 1.1, 2, 3][: len(speed["times"])]}

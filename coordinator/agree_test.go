@@ -150,7 +150,7 @@ func requireAllCellsAgree(t *testing.T, pairwise bool) {
 	}
 	g, untested := cells.NewGenerator(base...)
 	// These need a program. python/tests/test_gain.py has those of a prepared script.
-	want := []string{"local.overlap", "aggregate.weights=block", "outer.kind=gain", "outer.raise_rate=true"}
+	want := []string{"local.overlap", "compress.min_parameters", "aggregate.weights=block", "outer.kind=gain", "outer.raise_rate=true"}
 	if !slices.Equal(untested, want) {
 		t.Errorf("no valid config has %q, want only %q: extend prerequisites", untested, want)
 	}

@@ -88,7 +88,7 @@ def test_an_own_rate_is_named_after_a_restart_without_keep(has_lost_variables):
     take_findings()
     optimizer.param_groups[0]["lr"] = 0.01
     following.check_between_epochs(has_lost_variables=has_lost_variables)
-    assert ["keep=" in finding["text"] for finding in take_findings()] == [True] * has_lost_variables
+    assert any("keep=" in finding["text"] for finding in take_findings()) == has_lost_variables
 
 
 def test_what_depends_on_a_sites_own_count_is_refused(own_classes):

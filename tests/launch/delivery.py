@@ -92,7 +92,11 @@ def choose_plan(seed: int) -> Plan:
         is_everywhere = action in SCRIPT_ACTIONS and rng.random() < 0.25
         for host in hosts if is_everywhere else [rng.choice([hosts[0], *hosts])]:
             faults.append(Fault(host, point, action, rng.random() < 0.3 and not is_everywhere))
-    shares_home, keeps, best_weight = rng.random() < 0.15, rng.random() < 0.7, rng.uniform(0.05, 0.4)
+    shares_home, keeps, best_weight = (
+        rng.random() < 0.15,
+        rng.random() < 0.7,
+        rng.uniform(0.05, 0.4),
+    )
     return Plan(hosts, shares_home, keeps, best_weight, faults, rng.random() < 0.3)
 
 
@@ -228,7 +232,7 @@ class Trial:
         return doubts[0] if doubts else "failed"
 
     def check_exchange(self, summary: dict[str, Any]) -> None:
-        """Checks that the scripts have validated the same models, and no update has counted twice."""
+        """Checks that all have validated the same models, and no update has counted twice."""
         models: dict[str, set[str]] = {}
         for note in self.lab.glob("marks/validated *"):
             _, epoch, weight = note.name.split()

@@ -248,7 +248,8 @@ class EpochLoop:
         loop.batch, self._taken = number, self._taken + 1
         loop.restore_buffers()
         if self._timeline.steps.is_dry and loop.site.welcome["clients"] > 1:
-            assert isinstance(loop.batches, SiteBatches)  # this machine may have no step in the epoch
+            # This machine may have no step in the epoch.
+            assert isinstance(loop.batches, SiteBatches)
             loop.batches.enter_epoch(self._timeline.boundaries.first + self._epoch)
         batch = next(loop.batches)
         if type(loop.loader).__name__ == "DataLoaderShard":  # accelerate steps at the last batch

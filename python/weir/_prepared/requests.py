@@ -118,7 +118,7 @@ class TimelineRequests:
         self._has_restored, self._newest_version = False, -1
 
     def _is_large(self) -> bool:
-        return self.module.layout.dim > _MAX_SMALL_MODEL
+        return int(self.module.layout.dim) > _MAX_SMALL_MODEL
 
     def describe(self, timeline: Mapping[str, Any], metrics: Mapping[str, str]) -> None:
         """Sends the model's layout and the script's timeline."""
