@@ -56,7 +56,7 @@ class ComposedCell(NamedTuple):
     fault: str
     sites: str
     """`three` are simulated with unequal speeds, and `cluster` has two real workers."""
-    rounds: str
+    rounds: str = "waiting"
 
     def __str__(self) -> str:
         return "/".join(("composed", *self))
