@@ -26,7 +26,14 @@ func (l *leader[T]) decideProgressLocked(s *replica.State[T]) replica.Progress {
 	f := replica.Facts{
 		Report: func(id uint32) replica.Standing { return l.findReportedStanding(s, id) }, IsConnected: l.sessions.isConnected,
 		Held: l.attendance.listHeld(), Overdue: l.waits.overdueClients, IsRestarting: l.attendance.isPaused(),
-		Failure: l.failures.stopReason, Scripts: l.sessions.readView().scripts,
+		Failure: l.failures.stopReason,
+	}
+	for _, script := range l.sessions.readView().scripts {
+		if script.Name == phase.Restarting {
+			f.RestartingScripts = append(f.RestartingScripts, script.Client)
+		} else if script.Crashes == 0 {
+			f.ScriptsWithoutCrash = append(f.ScriptsWithoutCrash, script.Client)
+		}
 	}
 	if s.Ledger.Stopped() != "" {
 		f.IsEvaluated, f.HasFinalDownloads = l.n.evalQueue.isEvaluatedLocked(s.Ledger.Version()), l.finalDownloads.arePending.Load()

@@ -7,7 +7,6 @@ import (
 
 	"weir/internal/ending"
 	"weir/internal/finding"
-	"weir/internal/phase"
 	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
@@ -33,7 +32,8 @@ type Facts struct {
 	Overdue      []uint32 // clients whose rounds take far longer than usual, while others wait
 	IsRestarting bool     // all workers were away, and the time for their return has not passed
 
-	Scripts []phase.Status // of the scripts that call weir.prepare
+	// These list clients whose scripts call weir.prepare.
+	RestartingScripts, ScriptsWithoutCrash []uint32
 
 	IsEvaluated       bool // the evaluation of the newest version is in the log, or on its way there
 	HasEvaluator      bool // somebody can evaluate, or may still reconnect
@@ -88,18 +88,17 @@ func newFlush(l *ledger.Ledger) Progress {
 // awaitsOnlyRestarts reports whether an asynchronous round should close without its restarting scripts. They may miss a validation
 // then. So it needs a script that has never crashed, whose files can be delivered in place of theirs.
 func (d *progressDecision[T]) awaitsOnlyRestarts() bool {
-	l, restarting, hasWholeScript := d.run.Ledger, 0, false
-	if len(d.facts.Scripts) == 0 || !d.run.config.Problem.IsAsynchronous() {
+	if len(d.facts.RestartingScripts) == 0 || !d.run.config.Problem.IsAsynchronous() {
 		return false
 	}
-	for _, script := range d.facts.Scripts {
-		standing := l.Standing(script.Client)
-		if standing.Awaited && script.Name == phase.Restarting {
+	l, restarting := d.run.Ledger, 0
+	for _, client := range d.facts.RestartingScripts {
+		if l.Standing(client).Awaited {
 			restarting++
 		}
-		hasWholeScript = hasWholeScript || standing.Waiting && script.Crashes == 0
 	}
-	return hasWholeScript && restarting == l.CountOpenRounds()
+	hasSent := func(client uint32) bool { return l.Standing(client).Waiting }
+	return restarting == l.CountOpenRounds() && slices.ContainsFunc(d.facts.ScriptsWithoutCrash, hasSent)
 }
 
 // NeedsFinalEvaluation reports whether a stopped run has yet to evaluate its model. A finished run

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"weir/config"
-	"weir/internal/phase"
 	"weir/ledger"
 	"weir/problem"
 	"weir/problem/none"
@@ -39,10 +38,10 @@ func playScenario(t *testing.T, sets, steps string) string {
 			r.send(id, []float32{1})
 		case "hold":
 			facts.Held = append(facts.Held, id)
-		case "train", "crash", "recover":
-			status := map[string]phase.Status{"crash": {Name: phase.Restarting, Crashes: 1}, "recover": {Crashes: 1}}[verb]
-			status.Client = id
-			facts.Scripts = append(facts.Scripts, status)
+		case "train":
+			facts.ScriptsWithoutCrash = append(facts.ScriptsWithoutCrash, id)
+		case "crash":
+			facts.RestartingScripts = append(facts.RestartingScripts, id)
 		case "restart":
 			facts.IsRestarting, facts.IsConnected = true, func(client uint32) bool { return client == id }
 		default:
@@ -111,7 +110,7 @@ func TestAScriptsRoundDoesNotWaitForARestart(t *testing.T) {
 	for _, c := range [][3]string{
 		{asynchronous, "send 0, send 1, train 0, train 1, crash 2", "flush"},
 		{asynchronous, "send 0, train 0, train 1, crash 2", "advance"},
-		{asynchronous, "send 0, send 1, recover 0, recover 1, crash 2", "advance"},
+		{asynchronous, "send 0, send 1, crash 2", "advance"},
 		{waiting, "send 0, send 1, train 0, train 1, crash 2", "advance"},
 	} {
 		if got := playScenario(t, c[0], c[1]); got != c[2] {
