@@ -20,10 +20,9 @@ const (
 	MinRoundSteps = 4
 	// Otherwise a run has the root of its length as rounds, and at least usualRounds: the momentum builds up over the first ones.
 	usualRounds = 20
-	// Slow transfers and slow machines lengthen the rounds, but leave at least minRounds.
+	// Slow transfers and slow machines lengthen the rounds, but leave at least minRounds. With fewer, error feedback
+	// cannot make up for a sparse update before the run ends.
 	minRounds = 16
-	// Only half of a round can hide transfers, so such rounds may be twice as long.
-	minOverlappedRounds = minRounds / 2
 	// maxOverheadShare is the time of a round's transfers, relative to its training, beyond which rounds grow.
 	maxOverheadShare = 0.1
 	// overheadSamples is the number of rounds whose shortest overhead counts, since a stall or a restart only adds to it.
@@ -309,11 +308,7 @@ func chooseSpan(r Request, machines []machine) uint64 {
 		span = gain * MinRoundSteps
 	}
 	span = max(span, gain*r.findShortestRound(machines))
-	longest := length / minRounds
-	if r.findTransfer(machines) > 0 {
-		longest = length / minOverlappedRounds
-	}
-	span = max(1, min(span, longest))
+	span = max(1, min(span, length/minRounds))
 	rest := float64(r.Timeline.FindBoundary(r.Position) - min(r.Position, r.Timeline.Steps))
 	rounds := max(1, math.Round(rest/span), math.Ceil(rest/gain/float64(r.MaxSteps)))
 	return uint64(math.Ceil(rest / rounds))
