@@ -67,7 +67,8 @@ func (c compressionChoice) explain() string {
 		reason = fmt.Sprintf("at %.0f Mbit/s, a round's transfers would take %s, so weir compresses the changes of the model",
 			c.bytesPerSecond*8/1e6, console.FormatSeconds(denseRoundBytes*float64(c.parameters)/c.bytesPerSecond))
 	case smallest < alwaysCompressedParameters:
-		reason = fmt.Sprintf("at %.0f Mbit/s, weir compresses changes if the model has %d parameters or more", c.bytesPerSecond*8/1e6, smallest)
+		reason = fmt.Sprintf("at %.0f Mbit/s for each machine, weir compresses changes if the model has %d parameters or more",
+			c.bytesPerSecond*8/1e6, smallest)
 	default:
 		reason = fmt.Sprintf("weir compresses changes if the model has %d parameters or more", smallest)
 	}

@@ -32,7 +32,7 @@ func TestCompressionMustSaveTime(t *testing.T) {
 func TestTheChoiceForAnUnknownModelNamesItsSize(t *testing.T) {
 	for rate, want := range map[float64]string{
 		0:   "weir compresses changes if the model has 4000000 parameters or more: ",
-		1e6: "at 8 Mbit/s, weir compresses changes if the model has 6251 parameters or more: ",
+		1e6: "at 8 Mbit/s for each machine, weir compresses changes if the model has 6251 parameters or more: ",
 	} {
 		if got := (compressionChoice{bytesPerSecond: rate}).explain(); !strings.HasPrefix(got, want) {
 			t.Errorf("got %q, want %q", got, want)
