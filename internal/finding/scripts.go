@@ -46,5 +46,6 @@ var scriptRules = ruleGroup{rule{}, map[Kind]rule{
 	RatesDiffer: {text: "client {first} trains at the rate {first_rate:%.3g}, and client {second} at {second_rate:%.3g}: their scheduler " +
 		"judges a value that is each machine's own, such as the training loss. Give it the validation loss"},
 	MetricsDiffer: {text: "the machines' validation data may differ: for version {version}, {name} is {value:%.4g} for client {client}, " +
-		"but {reference_value:%.4g} for client {reference}. " + dataDifference},
+		"but {reference_value:%.4g} for client {reference}. " + dataDifference +
+		". Or the validation is random, as with a shuffled loader and a short last batch"},
 }}

@@ -3,6 +3,7 @@
 import json
 import random
 import sys
+import types
 
 import pytest
 
@@ -152,6 +153,20 @@ def test_keep_restores_variables_dicts_and_objects():
         adapt_kept(["bset"], sys._getframe())
     with pytest.raises(UnsupportedError, match="give the name of its variable"):
         adapt_kept([0.5], sys._getframe())
+
+
+def test_keep_restores_attributes_and_names_missing_ones():
+    trainer = types.SimpleNamespace(best=1, stopper=types.SimpleNamespace(waited=1), epoch=1)
+    names = ["trainer.best", "trainer.stopper.waited", "trainer.bset"]
+    (kept,) = adapt_kept(names, sys._getframe())
+    take_findings()
+    state = kept.state_dict()
+    assert [finding["subject"] for finding in take_findings()] == ["trainer.bset"]
+    trainer.best = trainer.stopper.waited = trainer.epoch = 2
+    kept.load_state_dict(state)
+    assert (trainer.best, trainer.stopper.waited, trainer.epoch) == (1, 1, 2)
+    with pytest.raises(UnsupportedError, match="'self', which is no variable"):
+        adapt_kept(["self.best"], sys._getframe())
 
 
 def test_the_starter_runs_on_simulated_machines(tmp_path, monkeypatch):

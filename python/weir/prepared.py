@@ -37,7 +37,8 @@ def prepare(
             batches itself passes none, and loops with `range`.
         *schedulers: All learning rate schedulers of the optimisers.
         keep: What survives a restart, besides the optimisers, the schedulers and the position in
-            the data: names of variables of the function that has the loop, dicts, and objects.
+            the data: names of variables of the function that has the loop or of their attributes,
+            such as "self.best_loss"; dicts; and objects that can be pickled.
         ema: A moving average of the model that the script updates: a module, or a list of tensors.
 
     Returns:

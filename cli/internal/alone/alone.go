@@ -35,6 +35,7 @@ type Outcome struct {
 
 	position, optimizerSteps float64 // of the script alone: see PROTOCOL.md
 	rates                    []rateInterval
+	validatesAtStart         bool
 	log                      string // the path of the script's output; empty if the script has not run
 }
 
@@ -60,6 +61,8 @@ func Run(dir string, seed uint64, run Runner) (Outcome, error) {
 		Position    float64              `json:"position"`
 		Steps       float64              `json:"steps"`
 		Rates       []rateInterval       `json:"rates"`
+
+		ValidatesAtStart bool `json:"validates_at_start"`
 	}
 	if err = errors.Join(err, output.Close()); err == nil {
 		err = json.Unmarshal(text, &result)
@@ -69,7 +72,7 @@ func Run(dir string, seed uint64, run Runner) (Outcome, error) {
 		return o, fmt.Errorf("the script alone has failed: %w. Its last lines:\n  %s", err, lines)
 	}
 	o.TrainingSeconds, o.Evaluations, o.Final, o.Written = result.Seconds, result.Evaluations, result.Final, written
-	o.position, o.optimizerSteps, o.rates = result.Position, result.Steps, result.Rates
+	o.position, o.optimizerSteps, o.rates, o.validatesAtStart = result.Position, result.Steps, result.Rates, result.ValidatesAtStart
 	return o, nil
 }
 

@@ -6,6 +6,8 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"weir/record"
 )
 
 func TestTheMachinesPayOnlyWithTimeAndResult(t *testing.T) {
@@ -31,11 +33,26 @@ func TestTheMachinesPayOnlyWithTimeAndResult(t *testing.T) {
 		{accuracy, none, baseline, outcome(50, 55, 0.54), "but its best loss is 10.0% worse"}, // the script alone has gained nothing
 		{accuracy, none, baseline, outcome(50, 55, 0.618), "The machines paid: the run took 50% of the time for the whole command, and its best loss is 3.0% better"},
 		{loss, none, baseline, outcome(50, 220, 0.4), "did not pay: the run took 200%"}, // the start counts
+		{loss, none, baseline, outcome(50, 220), "The loss is not compared"},
 		{loss, none, baseline, outcome(50, 55), "paid if those lines show the same result"},
 	} {
 		if got := describeVerdict(c.metric, c.initial, c.baseline, c.run); !strings.Contains(got, c.want) {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
+	}
+}
+
+func TestTimesInNamesAndAValidationAtTheStartAreNoDifference(t *testing.T) {
+	baseline := Outcome{Evaluations: make([]map[string]float64, 3), validatesAtStart: true}
+	baseline.Written = map[string]int64{"0105_093708/best.pt": 9, "outputs/2027-01-05/09-37-08/log": 9, "checkpoint-100000": 9}
+	run := Outcome{Evaluations: make([]map[string]float64, 2)}
+	run.Written = map[string]int64{"0105_093614/best.pt": 9, "outputs/2027-01-05/09-36-14/log": 9, "checkpoint-100000": 9}
+	if lines := listDifferences(new(record.Loaded), baseline, run); len(lines) > 0 {
+		t.Errorf("got %q", lines)
+	}
+	baseline.validatesAtStart, baseline.Written["checkpoint-200000"] = false, 9
+	if lines := listDifferences(new(record.Loaded), baseline, run); len(lines) != 2 {
+		t.Errorf("got %q, want a file and the validations", lines)
 	}
 }
 

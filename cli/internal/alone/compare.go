@@ -152,6 +152,8 @@ func describeVerdict(m metric, initialLoss float64, baseline, run Outcome) strin
 	switch {
 	case !(share < 1) && result != "":
 		return "The machines did not pay: " + took + ", and " + result + ". See docs/one-script.md#when-it-pays."
+	case !(share < 1) && baseline.log != "":
+		return "The machines did not pay: " + took + ". See docs/one-script.md#when-it-pays. The loss is not compared: add loader.report."
 	case !(share < 1):
 		return "The machines did not pay: " + took + ". See docs/one-script.md#when-it-pays."
 	case baseline.log == "":

@@ -3,6 +3,7 @@ package alone
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"strings"
 
 	"weir/cli/internal/display"
@@ -16,7 +17,9 @@ import (
 // listDifferences returns a sentence for each way in which the script has behaved otherwise in the run than alone.
 func listDifferences(l *record.Loaded, baseline, run Outcome) (lines []string) {
 	lines = listFileDifferences(baseline.Written, run.Written)
-	if own, other := len(baseline.Evaluations), len(run.Evaluations); own != other && len(l.Evaluated) < maxCountedValidations {
+	own, other := len(baseline.Evaluations), len(run.Evaluations)
+	lacksOnlyStart := baseline.validatesAtStart && own == other+1 // a run records no metric of its initial model
+	if own != other && !lacksOnlyStart && len(l.Evaluated) < maxCountedValidations {
 		lines = append(lines, fmt.Sprintf("validations: %d alone, and %d in the run", own, other))
 	}
 	if line := describeRateDifference(l, baseline); line != "" {
@@ -35,6 +38,7 @@ func listFileDifferences(own, other map[string]int64) (lines []string) {
 	if own == nil || other == nil {
 		return []string{"files: not compared, since they could not be listed"}
 	}
+	own, other = maskTimes(own), maskTimes(other)
 	var onlyAlone, onlyInRun, resized []string
 	for _, name := range ListNames(own) {
 		size, isShared := other[name]
@@ -57,6 +61,19 @@ func listFileDifferences(own, other map[string]int64) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// timePattern matches a date or a time in a file's name, such as 2027-01-05/09-37-08 or 0105_093708.
+var timePattern = regexp.MustCompile(`\d{4}-\d\d-\d\d([T_ /-]\d\d([-:_]\d\d){1,2})?|\d{4,8}[_-][0-2]\d[0-5]\d[0-5]\d`)
+
+// maskTimes returns the files under names without times, which differ between any two starts of a script.
+func maskTimes(sizes map[string]int64) map[string]int64 {
+	masked := map[string]int64{}
+	for name, size := range sizes {
+		name = timePattern.ReplaceAllString(name, "TIME")
+		masked[name] = max(masked[name], size)
+	}
+	return masked
 }
 
 // isIncidental reports whether a file is TensorBoard's, whose name has the time and the process, or weir's mark of a checkpoint.

@@ -30,6 +30,7 @@ class AloneRecord:
         self._final: dict[str, float] = {}
         self._rates = _Rates()
         self._reported_at: tuple[int, int] | None = None
+        self._validates_at_start = False
 
     @property
     def is_wanted(self) -> bool:
@@ -58,6 +59,7 @@ class AloneRecord:
             self._evaluations[-1] |= select_finite(metrics)
         else:
             self._evaluations.append(select_finite(metrics))
+            self._validates_at_start |= self._rates.steps <= 1
         self._reported_at = now
 
     def end(self) -> None:
@@ -72,6 +74,7 @@ class AloneRecord:
                 "seconds": self._seconds,
                 "position": self._position,
                 "evaluations": self._evaluations,
+                "validates_at_start": self._validates_at_start,
                 "final": self._final,
                 "steps": self._rates.steps,
                 "rates": self._rates.samples,

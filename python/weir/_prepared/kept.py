@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from types import FrameType
 from typing import Any
 
-from weir._protocol.notices import UnsupportedError
+from weir._protocol.notices import UnsupportedError, warn
 
 
 def adapt_kept(keep: Sequence[Any], frame: FrameType | None) -> list[Any]:
@@ -53,19 +53,28 @@ class _Contents:
 
 
 class _Variables:
-    """Variables of the function that loops over the epochs, or of its module."""
+    """Variables of the function that has the loop, or of its module, and their attributes."""
 
     def __init__(self, frame: FrameType, names: list[str]) -> None:
         code = frame.f_code
-        self._frame, self._names = frame, names
+        self._frame, self._names = frame, [name for name in names if "." not in name]
+        self._attributes = [name for name in names if "." in name]  # such as self.best_loss
         self._locals = {*code.co_varnames, *code.co_cellvars, *code.co_freevars}
-        for name in set(names) - self._locals - set(code.co_names) - frame.f_globals.keys():
+        variables = {name.partition(".")[0] for name in names}
+        for name in variables - self._locals - set(code.co_names) - frame.f_globals.keys():
             raise UnsupportedError(f"keep has {name!r}, which is no variable of {code.co_name}")
 
     def state_dict(self) -> dict[str, Any]:
         own, shared = self._frame.f_locals, self._frame.f_globals
         scopes = {name: own if name in self._locals else shared for name in self._names}
-        return {name: scope[name] for name, scope in scopes.items() if name in scope}
+        state = {name: scope[name] for name, scope in scopes.items() if name in scope}
+        for name in self._attributes:
+            owner, attribute = self._find_owner(name)
+            if hasattr(owner, attribute):
+                state[name] = getattr(owner, attribute)
+            else:
+                warn("keep_lacks_attribute", f"keep has {name!r}, which does not exist", name)
+        return state
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
         own, shared = self._frame.f_locals, self._frame.f_globals
@@ -73,3 +82,16 @@ class _Variables:
             (own if name in self._locals else shared)[name] = state[name]
         if sys.version_info < (3, 13):  # until then, f_locals is a copy
             ctypes.pythonapi.PyFrame_LocalsToFast(ctypes.py_object(self._frame), ctypes.c_int(0))
+        for name in state.keys() & self._attributes:
+            owner, attribute = self._find_owner(name)
+            if owner is not None:
+                setattr(owner, attribute, state[name])
+
+    def _find_owner(self, name: str) -> tuple[Any, str]:
+        """Returns the object that has an attribute, or None, and the last part of the name."""
+        variable, *path, attribute = name.split(".")
+        scope = self._frame.f_locals if variable in self._locals else self._frame.f_globals
+        owner = scope.get(variable)
+        for part in path:
+            owner = getattr(owner, part, None)
+        return owner, attribute
