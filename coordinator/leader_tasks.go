@@ -15,6 +15,7 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/internal/classify"
+	"weir/internal/phase"
 	"weir/privacy"
 	"weir/problem"
 	"weir/protocol"
@@ -295,6 +296,7 @@ func (t *taskScheduler[T]) isPartial(run *config.Config) bool {
 // mergeEvaluationResults proposes the evaluation once all assigned workers have returned their
 // results.
 func (t *taskScheduler[T]) mergeEvaluationResults(ctx context.Context) error {
+	t.dropRestartingAssignees()
 	for _, r := range t.assignees {
 		if r == nil {
 			return nil
@@ -328,6 +330,25 @@ func (t *taskScheduler[T]) mergeEvaluationResults(ctx context.Context) error {
 		counts = problem.PoolCounts(perClient)
 	}
 	return t.finishEvaluation(ctx, sum.Mean(), counts, perClient)
+}
+
+// dropRestartingAssignees ends a validation that lacks only restarting scripts, if one that has never crashed has answered.
+// Asynchronous rounds go on in that case, and a later boundary would replace the next one in the queue.
+func (t *taskScheduler[T]) dropRestartingAssignees() {
+	if t.Evaluate == 0 || !t.cfg.Run.Problem.IsAsynchronous() {
+		return
+	}
+	hasWholeScript := false
+	for w, r := range t.assignees {
+		scripts := t.sessions.readScripts(w)
+		if r == nil && (len(scripts) == 0 || slices.ContainsFunc(scripts, func(s phase.Status) bool { return s.Name != phase.Restarting })) {
+			return
+		}
+		hasWholeScript = hasWholeScript || r != nil && slices.ContainsFunc(scripts, func(s phase.Status) bool { return s.Crashes == 0 })
+	}
+	if hasWholeScript {
+		maps.DeleteFunc(t.assignees, func(_ *workerSession, r *protocol.Result) bool { return r == nil })
+	}
 }
 
 // finishEvaluation clears the evaluation task and proposes its results.

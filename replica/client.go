@@ -66,6 +66,9 @@ func (s *State[T]) Note(client uint32) protocol.Note {
 	}
 	if plan, isPlanned := s.Journal.Plans.Find(client, state.Seq); isPlanned {
 		n.Steps, n.Budget, n.EarlySteps, n.Overlap = plan.Steps, plan.Budget, plan.EarlySteps, plan.Overlap
+		if state.Awaited && s.config.Problem.IsAsynchronous() { // a late script must see that its model is newer than its position
+			n.Base = plan.Base
+		}
 	}
 	if int(client) < len(s.Clients) {
 		k := &s.Clients[client]

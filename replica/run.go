@@ -136,6 +136,7 @@ func (r *Run[T]) Version(c *ledger.Commit, wall float64) (record.VersionRow, err
 // there is nothing to apply.
 func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (ledger.Command, error) {
 	use := r.judgeCoverage(version)
+	r.Journal.raiseFinding(scriptTimeline[T]{r}.checkSkippedValidation(version))
 	if err := r.Journal.recordEvaluation(version, metrics, r.Problem, use, r.evaluatesOwnData()); err != nil {
 		return ledger.Command{}, err
 	}

@@ -126,6 +126,20 @@ func (s scriptTimeline[T]) planWindow(request timeline.Request, end uint64, step
 	return w
 }
 
+// checkSkippedValidation finds a boundary before an evaluated version that will get no metrics. Asynchronous rounds go on
+// during a validation, and a new leader has only the newest model.
+func (s scriptTimeline[T]) checkSkippedValidation(version uint64) (none finding.Finding) {
+	if !s.run.config.Problem.IsAsynchronous() {
+		return none
+	}
+	for _, open := range s.run.Journal.Open {
+		if open.Awaits && open.Row.Version > 0 && open.Row.Version < version {
+			return finding.New(finding.UnrecordedValidation, finding.Evidence{"version": open.Row.Version})
+		}
+	}
+	return none
+}
+
 // checkCost finds, once, that the rounds cost more than the machines can gain.
 func (s scriptTimeline[T]) checkCost() (none finding.Finding) {
 	j := s.run.Journal

@@ -24,6 +24,9 @@ const (
 	RatesDiffer Kind = "rates_differ"
 )
 
+// UnrecordedValidation puts the run's own best model in doubt, but not the script's files.
+const UnrecordedValidation Kind = "unrecorded_validation"
+
 // ScriptCrashed counts the restarts of a prepared script. It comes from the script's phases, when the run is fetched.
 const ScriptCrashed Kind = "script_crashed"
 
@@ -34,6 +37,8 @@ var scriptRules = ruleGroup{rule{}, map[Kind]rule{
 		"checkpoint[, which comes from {hosts},] may be only the best since a restart: the run's own is models/best.safetensors"},
 	DisturbedFolder: {text: "a script that has failed or has missed a validation shares its folder[ on {hosts}] with the delivered " +
 		"one, and may have overwritten its files: the run's own models are model.safetensors and models/best.safetensors"},
+	UnrecordedValidation: {text: "the run has lost the validation of version {version}, as happens when its leader fails just then, so " +
+		"models/best.safetensors and the best metric may not be the best: use the script's own checkpoint"},
 	ScriptCrashed: {text: "the script of client {client} has crashed {count:time}[, at first because it {quote}]"},
 	SamplesDiffer: {
 		text: "the training data of client {client} differs from that of client {reference}, at " +

@@ -258,6 +258,10 @@ class Trial:
         if not (output / "latest.pt").samefile(self.result / "output.parent/results/final.pt"):
             return "latest.pt does not lead to the fetched final.pt"
         reported = summary["metrics"]["val_loss"]
+        if any(found["kind"] == "unrecorded_validation" for found in summary.get("findings") or []):
+            weights = [float(note.name.split()[2]) for note in self.lab.glob("marks/validated *")]
+            reported = reported | {"best": min(abs(x - self.plan.best_weight) for x in weights)}
+            self.features.add("an unrecorded validation")
         for name, saved in (("best", best), ("final", final)):
             measured = abs(saved["model"]["weight"].item() - self.plan.best_weight)
             if abs(measured - reported[name]) > 1e-6:
