@@ -42,7 +42,11 @@ func (r hostedRun) run(ctx context.Context) error {
 	}
 	arg, silent := launchArg{dir}, console.Terminal{Out: io.Discard, Err: r.term.Err}
 	if err := (&launchStartCmd{launchArg: arg}).Run(ctx, silent); err != nil {
-		return errors.Join(err, r.removeUnstartedLaunch(ctx, dir))
+		err = errors.Join(err, r.removeUnstartedLaunch(ctx, dir))
+		if ctx.Err() == nil { // a launch that has trained already stays
+			r.nameKeptFolders(arg)
+		}
+		return err
 	}
 	l, err := launch.Open(dir)
 	if err != nil {

@@ -193,6 +193,8 @@ class Trial:
         cut_power(self.lab, fault.host, self.plan.hosts.index(fault.host))
         if fault.action == "reboot":
             self.repairs.append((time.monotonic() + 1, fault))
+        elif fault.point == "loading":  # a run begins only with all machines, and asks for this one
+            self.repairs.append((time.monotonic() + 75, fault))
 
     def repair_machine(self, fault: Fault) -> None:
         if fault.action == "fill_worker_disk":
