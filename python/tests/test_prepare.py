@@ -20,6 +20,7 @@ from weir._prepared.data import open_batches
 from weir._prepared.data_description import describe_data
 from weir._prepared.kept import adapt_kept
 from weir._prepared.schedulers import TimelineSchedulers
+from weir._prepared.validations import Validations
 from weir._protocol.notices import UnsupportedError, take_findings
 
 
@@ -135,6 +136,14 @@ def test_data_that_sites_cannot_share_is_refused():
         describe_data(DataLoader(torch.utils.data.ChainDataset([])))
     splits = [describe_data(DataLoader(Subset(range(9), i))) for i in ([1, 2], [2, 1], [1, 3])]
     assert splits[0] == splits[1] != splits[2]
+
+
+def test_a_cancelled_round_does_not_hide_a_missed_validation():
+    validations = Validations()
+    before_the_round = validations.state_dict()
+    validations.has_missed = True
+    validations.load_state_dict(before_the_round)
+    assert validations.has_missed
 
 
 def test_keep_restores_variables_dicts_and_objects():

@@ -259,10 +259,12 @@ class Trial:
             return f"a file does not load: {error!r:.200}"
         if not (output / "latest.pt").samefile(self.result / "output.parent/results/final.pt"):
             return "latest.pt does not lead to the fetched final.pt"
-        reported = summary["metrics"]["val_loss"]
-        if any(found["kind"] == "unrecorded_validation" for found in summary.get("findings") or []):
-            weights = [float(note.name.split()[2]) for note in self.lab.glob("marks/validated *")]
-            reported = reported | {"best": min(abs(x - self.plan.best_weight) for x in weights)}
+        reported = summary["metrics"].get("val_loss")
+        kinds = {found["kind"] for found in summary.get("findings") or []}
+        if "unrecorded_validation" in kinds or summary.get("error"):  # the scripts' own notes count
+            weights = [float(n.name.split()[2]) for n in sorted(self.lab.glob("marks/validated *"))]
+            losses = [abs(weight - self.plan.best_weight) for weight in weights]
+            reported = {"best": min(losses), "final": losses[-1]}
             self.features.add("an unrecorded validation")
         for name, saved in (("best", best), ("final", final)):
             measured = abs(saved["model"]["weight"].item() - self.plan.best_weight)

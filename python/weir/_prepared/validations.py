@@ -51,4 +51,5 @@ class Validations:
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
         """Returns to a saved state."""
         self.metrics = state["metrics"] | self.metrics
-        self.passed, self.has_missed = state["passed"], state["has_missed"]
+        # A cancelled round returns to a state from before this process saw what it had missed.
+        self.passed, self.has_missed = state["passed"], state["has_missed"] or self.has_missed
