@@ -191,7 +191,9 @@ class Timeline:
             self.end_training()
             return False
         if self._request is None:  # the code after the loop needs the variables of an epoch
-            is_behind = self._site.welcome.get("asynchronous") and self._requests.has_missed_versions()
+            is_behind = (
+                self._site.welcome.get("asynchronous") and self._requests.has_missed_versions()
+            )
             reached = 0 if is_behind else self._unvalidated
             self.position = min(reached or self.boundaries.steps, self.boundaries.steps)
         is_validation_owed = self._request is None or self._is_validation_owed(self.position)
