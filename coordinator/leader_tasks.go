@@ -341,7 +341,8 @@ func (t *taskScheduler[T]) dropRestartingAssignees() {
 	hasWholeScript := false
 	for w, r := range t.assignees {
 		scripts := t.sessions.readScripts(w)
-		if r == nil && (len(scripts) == 0 || slices.ContainsFunc(scripts, func(s phase.Status) bool { return s.Name != phase.Restarting })) {
+		mayAnswer := len(scripts) == 0 || slices.ContainsFunc(scripts, func(s phase.Status) bool { return s.Name != phase.Restarting })
+		if r == nil && mayAnswer {
 			return
 		}
 		hasWholeScript = hasWholeScript || r != nil && slices.ContainsFunc(scripts, func(s phase.Status) bool { return s.Crashes == 0 })

@@ -57,7 +57,9 @@ var withoutEffect = map[string]string{
 }
 
 // levelsOfPrograms need a program. python/tests/test_gain.py has the effects of those of a prepared script.
-var levelsOfPrograms = []string{"local.overlap", "compress.min_parameters", "aggregate.weights=block", "outer.kind=gain", "outer.raise_rate=true"}
+var levelsOfPrograms = []string{
+	"local.overlap", "compress.min_parameters", "aggregate.weights=block", "outer.kind=gain", "outer.raise_rate=true",
+}
 
 // outcome is what a user sees of a run.
 type outcome struct {
