@@ -50,6 +50,9 @@ func (g generatedProgram) composeScript() string {
 			variables = append(variables, a.name+"="+g.cell[i])
 		}
 	}
+	if g.cell.hasAny("density") { // otherwise the measured cost of a round decides how much of a sparse update arrives
+		script = []byte(strings.Replace(string(script), "density) sets=(", "density) sets=(clients.link.latency=50ms ", 1))
+	}
 	return fmt.Sprintf("%s\ncat >train.py <<'END'\n%sEND\n%s", strings.Join(variables, " "), program, script)
 }
 
