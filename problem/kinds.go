@@ -195,3 +195,9 @@ type AttachedFunctions struct {
 	Combines, Selects bool
 	Opened            any // the connection, once a function has needed it
 }
+
+// ScriptStatus is the present phase of a prepared script, as Machine.ShowPhases gets it.
+type ScriptStatus = phase.Status
+
+// PhaseName names a phase of a prepared script.
+type PhaseName = phase.Name

@@ -50,9 +50,3 @@ func (h Hosts) ListCrashes() (all []finding.Finding) {
 	}
 	return all
 }
-
-// ScriptStatus is the present phase of a prepared script, as a run's status has it.
-type ScriptStatus = phase.Status
-
-// PhaseName names a phase of a prepared script.
-type PhaseName = phase.Name
