@@ -39,7 +39,7 @@ var scriptRules = ruleGroup{rule{}, map[Kind]rule{
 		"one, and may have overwritten its files: the run's own models are model.safetensors and models/best.safetensors"},
 	UnrecordedValidation: {text: "the run has lost the validation of version {version}, as happens when its leader fails just then, so " +
 		"models/best.safetensors and the best metric may not be the best: use the script's own checkpoint"},
-	ScriptCrashed: {text: "the script of client {client} has crashed {count:time}[, at first because it {quote}]"},
+	ScriptCrashed: {text: "the script of client {client} has crashed {count:time}[; in its first crash, it {quote}]"},
 	SamplesDiffer: {
 		text: "the training data of client {client} differs from that of client {reference}, at " +
 			"{differing} of {samples} compared samples, so they may learn other labels, or each other's validation data. " + dataDifference,

@@ -39,7 +39,7 @@ func TestAnAbsentMachineIsNamedOnce(t *testing.T) {
 func TestAQuoteKeepsItsWords(t *testing.T) {
 	f := finding.New(finding.ScriptCrashed, finding.Evidence{"count": 2}).Of(0).Quoting("failed: no client 1")
 	named := names.ReplaceInFinding(f)
-	if want := "the script of gpu1 has crashed 2 times, at first because it failed: no client 1"; named.Text != want || named.Key() != f.Key() {
+	if want := "the script of gpu1 has crashed 2 times; in its first crash, it failed: no client 1"; named.Text != want || named.Key() != f.Key() {
 		t.Errorf("got %q", named.Text)
 	}
 }

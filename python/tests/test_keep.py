@@ -14,6 +14,7 @@ from tiers import full
 from torch.utils.data import DataLoader, DistributedSampler
 
 import weir
+from weir._prepared.kept import adapt_kept
 from weir._protocol.notices import UnsupportedError, take_warning
 from weir._script.training_state import Kept, record_first_round
 from weir._torch.binding import Module
@@ -191,6 +192,13 @@ def test_unusable_states_are_named(folder):
     file.unlink()
     assert Script().begin(state) == 0
     assert any("round-1 is missing" in warning for warning in iter(take_warning, ""))
+
+
+def test_a_value_that_cannot_be_pickled_is_named(folder):
+    stopper = {"best_loss": 0.5, "log": (line for line in [])}
+    with pytest.raises(TypeError, match="cannot pickle 'generator'"):
+        Script(*adapt_kept([stopper], None)).begin(b"")
+    assert any("cannot save 'log', a generator" in warning for warning in iter(take_warning, ""))
 
 
 class Stream(torch.utils.data.IterableDataset):

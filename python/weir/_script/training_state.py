@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import io
 import os
+import pickle
 import shutil
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -198,7 +199,11 @@ class Kept:
             "states": _map_leaves([_read_state(x) for x in objects], _to_shard),
             "buffers": _map_leaves(self._module.unsynchronised_state(), _to_shard),
         }
-        torch.save(content, file)
+        try:
+            torch.save(content, file)
+        except (pickle.PicklingError, TypeError, AttributeError):
+            _warn_of_unpicklable_state(objects)
+            raise
 
     def _load(self, name: str) -> bool:
         """Loads a state, and returns False if it is gone."""
@@ -341,6 +346,30 @@ def _map_leaves(value: Any, convert: Callable[[Any], Any]) -> Any:
     if isinstance(value, dict):
         return dict(zip(value, converted, strict=True))
     return converted if isinstance(value, list) else tuple(converted)
+
+
+@check
+def _warn_of_unpicklable_state(objects: list[Any]) -> None:
+    """Names what `keep` cannot save, since pickle's own error names only an inner type."""
+    for item in objects:
+        state = _read_state(item)
+        for key, value in state.items() if isinstance(state, dict) else [("state", state)]:
+            if not _can_pickle(value):
+                warn(
+                    "state_not_picklable",
+                    f"keep cannot save {key!r:.60}, a {type(value).__name__} that cannot be "
+                    "pickled: keep only the values that must survive a restart",
+                )
+                return
+
+
+def _can_pickle(value: Any) -> bool:
+    with open(os.devnull, "wb") as nowhere:
+        try:
+            torch.save(_map_leaves(value, _to_shard), nowhere)
+        except (pickle.PicklingError, TypeError, AttributeError):
+            return False
+    return True
 
 
 def _require_state(item: Any) -> Any:
