@@ -79,7 +79,11 @@ type ScriptProgress struct {
 func (p *ScriptProgress) Format(s *web.Status, now time.Time) (position, machines string) {
 	scripts := p.listScripts(s, now)
 	p.step = max(p.step, findStep(s))
-	isValidating := s.Outlook != nil && s.Outlook.IsAtBoundary && p.step == s.Steps
+	isAtBoundary := s.Outlook != nil && s.Outlook.IsAtBoundary
+	if isAtBoundary && hasPhase(scripts, phase.Validating) && !hasPhase(scripts, phase.Training) {
+		p.step = s.Steps // a late report of the last round may have counted for the next
+	}
+	isValidating := isAtBoundary && p.step == s.Steps
 	metric := func(name string) (float64, bool) {
 		value, isMeasured := s.Metrics[name]
 		return value, isMeasured

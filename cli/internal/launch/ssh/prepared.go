@@ -75,8 +75,8 @@ func (s *backend) describeEndingScripts(in inspection) []string {
 	if s.saving.measureDuration(len(machines) > 0) < minReportedEnding {
 		return nil
 	}
-	return []string{fmt.Sprintf("the run is over; waiting for the code after the script's loop on %s. %s brings the files so far",
-		words.ShortList(machines), s.FormatCommand("fetch"))}
+	const text = "training is over; waiting for the last validation and the code after the script's loop on %s. %s brings the files so far"
+	return []string{fmt.Sprintf(text, words.ShortList(machines), s.FormatCommand("fetch"))}
 }
 
 // ListFolders implements launch.ScriptBackend.
