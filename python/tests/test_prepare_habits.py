@@ -168,6 +168,22 @@ for count, step in enumerate(weir.prepare(model, optimizer).range(100), 1):
         assert line in ended.stderr
 
 
+@full
+def test_a_log_by_the_batch_runs_in_epochs_of_any_length(tmp_path):
+    source = """
+loader = weir.prepare(model, optimizer, DataLoader(x[:107], 1, shuffle=True))
+for epoch in loader.epochs(3):
+    for batch in loader:
+        train(batch, noise=1)
+        if loader.batch % 10 == 0 and loader.machine == 0:
+            print(epoch, loader.batch, file=open("logged", "a"))
+"""
+    ended, _ = simulate(tmp_path, source)
+    assert ended.returncode == 0, ended.stderr
+    expected = {f"{epoch} {batch}" for epoch in range(3) for batch in range(0, 107, 10)}
+    assert set((tmp_path / "logged").read_text().splitlines()) == expected
+
+
 BREAK = """
 loader = weir.prepare(model, optimizer, loader)
 for epoch in loader.epochs(2, every={every}):

@@ -49,6 +49,8 @@ class Cursor:
     """The steps that it has counted for them."""
     goes_by_distance: bool = False
     """Whether the script steps when `loader.batch` is far enough from that of its last step."""
+    goes_by_batch: bool = False
+    """Whether the script reads `loader.batch` only, so that its round numbers are the epoch's."""
 
     @property
     def size(self) -> int:
@@ -271,7 +273,8 @@ class EpochPlacement(Placement):
             steps = range(self.number + start, self.number + max(end, start + 1))
             if cursor.goes_by_distance:  # each skip costs such a script a batch
                 steps = steps[max(0, len(steps) - count) // 2 :][: max(1, count)]
-            self._planned = deque(self._dry.choose(steps, max(1, count)))
+            origin = self.number - cursor.batch // cursor.size if cursor.goes_by_batch else 0
+            self._planned = deque(self._dry.choose(steps, max(1, count), origin))
 
     def _skip_epochs(self, epoch: int) -> None:
         resumed = self._stated.first - self._boundaries.first

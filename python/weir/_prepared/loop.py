@@ -47,7 +47,7 @@ class Loop:
         """False in a run of release 0.8.0."""
         self.step = self.batch = 0
         """The numbers that the present batch has in the script alone."""
-        self.is_batch_told = False
+        self.is_step_told = self.is_batch_told = False
         self.taken_batches: int | None = None
         """Those of the epoch that has just ended."""
         self._model = model = _join_models(model)
@@ -96,6 +96,7 @@ class Loop:
             raise UnsupportedError(f"loader.{name} needs a run that weir 0.9.0 or later has begun")
         self.schedulers.own_rates.is_told = True
         if name == "step":
+            self.is_step_told = True
             return self.step
         self.is_batch_told = True
         return self.batch
