@@ -175,12 +175,12 @@ loader = weir.prepare(model, optimizer, DataLoader(x[:107], 1, shuffle=True))
 for epoch in loader.epochs(3):
     for batch in loader:
         train(batch, noise=1)
-        if loader.batch % 10 == 0 and loader.machine == 0:
+        if (loader.batch % 10 == 0 or loader.batch == 106) and loader.machine == 0:
             print(epoch, loader.batch, file=open("logged", "a"))
 """
     ended, _ = simulate(tmp_path, source)
     assert ended.returncode == 0, ended.stderr
-    expected = {f"{epoch} {batch}" for epoch in range(3) for batch in range(0, 107, 10)}
+    expected = {f"{epoch} {batch}" for epoch in range(3) for batch in [*range(0, 107, 10), 106]}
     assert set((tmp_path / "logged").read_text().splitlines()) == expected
 
 

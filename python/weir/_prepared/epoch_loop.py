@@ -129,7 +129,8 @@ class EpochLoop:
         loop.own_model.begin_step()
         self._open_step = timeline.steps.count, self._taken
         size = yield from self._yield_batches(first)
-        placement.cursor.goes_by_batch = loop.is_batch_told and not loop.is_step_told
+        placement.cursor.reads_step = loop.is_step_told
+        placement.cursor.reads_batch = loop.is_batch_told
         if has_skipped and loop.is_batch_told and size == 1 < placement.cursor.size:
             placement.cursor.goes_by_distance = True
         self._end_iteration(size)

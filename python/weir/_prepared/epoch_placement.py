@@ -11,10 +11,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, field
+from functools import partial
 from typing import Any
 
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.numbering import DrySteps
+from weir._prepared.numbering import MAX_RANK, DrySteps, rank_step
 from weir._prepared.placement import Placement
 from weir._prepared.requests import Request
 from weir._prepared.schedulers import TimelineSchedulers
@@ -49,8 +50,9 @@ class Cursor:
     """The steps that it has counted for them."""
     goes_by_distance: bool = False
     """Whether the script steps when `loader.batch` is far enough from that of its last step."""
-    goes_by_batch: bool = False
-    """Whether the script reads `loader.batch` only, so that its round numbers are the epoch's."""
+    reads_step: bool = False
+    reads_batch: bool = False
+    """Whether the script reads `loader.step` and `loader.batch`."""
 
     @property
     def size(self) -> int:
@@ -273,8 +275,17 @@ class EpochPlacement(Placement):
             steps = range(self.number + start, self.number + max(end, start + 1))
             if cursor.goes_by_distance:  # each skip costs such a script a batch
                 steps = steps[max(0, len(steps) - count) // 2 :][: max(1, count)]
-            origin = self.number - cursor.batch // cursor.size if cursor.goes_by_batch else 0
-            self._planned = deque(self._dry.choose(steps, max(1, count), origin))
+            rank = partial(self._rank_step, last=self.number + room - 1)
+            self._planned = deque(self._dry.choose(steps, max(1, count), rank))
+
+    def _rank_step(self, step: int, last: int) -> int:
+        """Prefers round numbers as the script counts them, and the number that ends its epoch."""
+        cursor = self.cursor
+        if step == last and (cursor.reads_step or cursor.reads_batch):
+            return MAX_RANK
+        if cursor.reads_batch and not cursor.reads_step:
+            step -= self.number - cursor.batch // cursor.size
+        return rank_step(step)
 
     def _skip_epochs(self, epoch: int) -> None:
         resumed = self._stated.first - self._boundaries.first

@@ -70,15 +70,14 @@ class DrySteps(NamedTuple):
         near = (number, number - 1, number + 1, number - 2)
         return next((n for n in near if n >= 0 and not self.includes(n)), number)
 
-    def choose(self, steps: range, count: int, origin: int = 0) -> list[int]:
+    def choose(self, steps: range, count: int, rank: Callable[[int], int] = rank_step) -> list[int]:
         """Returns a machine's steps. One that takes all of them follows the schedule exactly.
 
         Args:
             steps: Those to choose from.
             count: How many to choose.
-            origin: The step from which the script counts its round numbers.
+            rank: Says which steps to prefer.
 
         """
         free = [step for step in steps if not self.includes(step)]
-        candidates = free if free and count < len(steps) else steps
-        return choose_steps(candidates, count, lambda step: rank_step(step - origin))
+        return choose_steps(free if free and count < len(steps) else steps, count, rank)
