@@ -80,7 +80,7 @@ func (p *ScriptProgress) Format(s *web.Status, now time.Time) (position, machine
 	scripts := p.listScripts(s, now)
 	p.step = max(p.step, findStep(s))
 	isAtBoundary := s.Outlook != nil && s.Outlook.IsAtBoundary
-	if isAtBoundary && hasPhase(scripts, phase.Validating) && !hasPhase(scripts, phase.Training) {
+	if isAtBoundary && hasPhase(scripts, phase.Validating) {
 		p.step = s.Steps // a late report of the last round may have counted for the next
 	}
 	isValidating := isAtBoundary && p.step == s.Steps

@@ -56,10 +56,10 @@ func TestALateReportDoesNotMoveAValidationIntoTheNextEpoch(t *testing.T) {
 	s := web.Status{
 		Leader: "node-0", Version: 9, Steps: 100, StepBudget: 400, TrainLoss: math.NaN(),
 		Outlook: &replica.Outlook{EpochSteps: 100, RoundEnd: 120, IsAtBoundary: true},
-		Scripts: []phase.Status{{Name: phase.Training, Done: 9, Planned: 10}, {Client: 1, Name: phase.Validating}},
+		Scripts: []phase.Status{{Name: phase.Training, Done: 9, Planned: 10}, {Client: 1, Name: phase.Waiting}},
 	}
 	p.Format(&s, now)
-	s.Scripts[0] = phase.Status{Name: phase.Validating}
+	s.Scripts[1].Name = phase.Validating
 	if position, _ := p.Format(&s, now); !strings.HasSuffix(position, "epoch 1/4  step 100/400") {
 		t.Errorf("got %s", position)
 	}
