@@ -117,6 +117,7 @@ class EpochLoop:
         timeline.begin_step()
         is_dry, first = timeline.steps.is_dry, placement.cursor.batch
         has_skipped = not is_dry and first > before
+        placement.has_dry_step |= is_dry
         if has_skipped and placement.cursor.goes_by_distance:
             yield from self._yield_skipped_end()
             loop.schedulers.begin_iteration()

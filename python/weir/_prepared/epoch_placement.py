@@ -114,6 +114,8 @@ class EpochPlacement(Placement):
         super().__init__(schedulers)
         self.cursor = Cursor()
         self.is_round_complete = False
+        self.has_dry_step = False
+        """Whether a step without effect has taken batches since the machine has ended an epoch."""
         self._count_batches, self._stated, self._boundaries = count_batches, stated, stated
         self._dry = DrySteps(next(iter(stated.intervals), 0))
         self._round: _RoundPlan | None = None  # None in the round that measures a step's size
@@ -196,7 +198,11 @@ class EpochPlacement(Placement):
         """Notes the steps that the script has taken on the leftover batches."""
         cursor = self.cursor
         cursor.batch, cursor.step = self._count_batches(), cursor.step + steps
-        cursor.epoch_steps, cursor.steps_on_rest = cursor.step - cursor.epoch_first_step, steps > 0
+        cursor.steps_on_rest = steps > 0
+        had_dry_step, self.has_dry_step = self.has_dry_step, False
+        if had_dry_step and cursor.estimated_epochs and not cursor.epoch_steps:
+            return  # it may have hidden a short first step, so the next epoch must measure
+        cursor.epoch_steps = cursor.step - cursor.epoch_first_step
         self._correct_estimates()
 
     def arrive(self, position: int, boundaries: Boundaries) -> None:
