@@ -49,10 +49,14 @@ def judge_rates(cell: ComposedCell, alone: Notes, site: Notes, said: str) -> Ite
         rates = {locate_step(cell, step): step["lr"] for step in alone.steps}
     else:  # the scheduler's counter is the position, also where GradScaler has skipped steps
         rates = {step["counter"]: step["lr"] for step in alone.steps}
-    compared = [step for step in site.steps if locate_step(cell, step) in rates]
+    steps = site.steps
+    if (cell.fault, cell.sites) == ("early-stop", "cluster"):
+        # A site that is late for the last validation begins the next round, which never counts.
+        steps = [step for step in steps if (step["epoch"] or 0) <= STOP_EPOCH]
+    compared = [step for step in steps if locate_step(cell, step) in rates]
     skipped = 4 * (cell.device == "scaler") + 2 * (cell.fault == "overlap")
-    if len(site.steps) - len(compared) > skipped:
-        lost = next(step for step in site.steps if step not in compared)
+    if len(steps) - len(compared) > skipped:
+        lost = next(step for step in steps if step not in compared)
         yield f"the script alone has no step like {lost}"
     for step in compared:
         if not math.isclose(step["lr"], rate := rates[locate_step(cell, step)], rel_tol=1e-6):
@@ -139,5 +143,9 @@ def judge(cell: ComposedCell, folder: Path, said: str) -> Iterator[str]:
         yield from judge_weights(cell, alone, sites[0])
     elif len({str([step["ids"] for step in site.steps[:3]]) for site in sites}) < len(sites):
         yield "two sites have trained on the same batches"
+    if cell.fault == "pause" and ORDER_FINDING in said:
+        # A resumed simulation repeats the versions after its checkpoint, here with other samples.
+        for site in sites:
+            site.validations = list({n["validated"]: n for n in site.validations}.values())
     if cell.is_prepared:
         yield from judge_validations(cell, sites, folder / "run")

@@ -241,6 +241,9 @@ class Script:
         marker = self._notes / (INTERRUPT_FILE if self.cell.fault == "pause" else "fault")
         if self.counts["later_steps"] < 3 or marker.exists():
             return
+        is_simulated_pause = (self.cell.fault, self.cell.command) == ("pause", "sim")
+        if is_simulated_pause and not (self._notes / "run/checkpoint.bin").exists():
+            return  # a script with accumulation validates several times in the first round
         marker.touch()
         if self.cell.fault == "pause":
             signal.pause()
