@@ -138,7 +138,9 @@ func (s *swarmLab) checkBestIsComplete(summary *record.Summary, files map[string
 	}
 	isProvisional := !hasComplete && strings.Contains(warnings, "the best model is that of the other sites' data")
 	isShared := best.Metric != markMetric && strings.Contains(warnings, "evaluations lack some clients")
-	if rows := countRows(best.Version); rows != s.cfg.Clients.Count && !isProvisional && !isShared {
+	rows := countRows(best.Version)
+	isScripts := s.cfg.Problem.IsPrepared() && rows > 0 // they all validate on the same data, so one is enough
+	if rows != s.cfg.Clients.Count && !isProvisional && !isShared && !isScripts {
 		return fmt.Errorf("values: only %d clients have evaluated the best model, version %d", rows, best.Version)
 	}
 	return nil
