@@ -22,6 +22,7 @@ from weir._prepared.habits import advise_on_own_model, watch_later_training
 from weir._prepared.placement import Placement
 from weir._prepared.rate_factor import RateFactor, has_usual_rate
 from weir._prepared.requests import Request, TimelineRequests
+from weir._prepared.running_statistics import RunningStatistics
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
 from weir._prepared.step_timer import StepTimer
@@ -91,6 +92,8 @@ class Timeline:
         self.steps = StepWatch(schedulers.optimizers, model, self._check_step, self.hooks)
         self._rate_factor = RateFactor(schedulers.optimizers, self.hooks)
         self._timer = StepTimer(model)
+        is_asynchronous = bool(site.welcome.get("asynchronous"))  # other runs keep their results
+        self._statistics = RunningStatistics(model, is_enabled=is_asynchronous)
         self._site, self._model, self._schedulers = site, model, schedulers
         self._batches, self._averages = batches, averages
         self._validations = Validations()
@@ -407,6 +410,7 @@ class Timeline:
         early = self._load_version(carries_over=True)
         self._requests.exchange.begin_steps(int(self._request.message["seed"]))
         self._rate_factor.begin_round(self._request.message.get("rate_factor", 1.0))
+        self._statistics.begin_round()
         self._timer.begin_round()
         return _Round(request, planned, early)
 
@@ -468,6 +472,7 @@ class Timeline:
             metrics["first_batches"] = checksum
         metrics, self._judged_rate = metrics | self._judged_rate, {}
         round.sent_after, self._unvalidated = round.count_steps(placement.unit), round.request.end
+        self._statistics.advance((round.request.end - round.request.position) / round.sent_after)
         report = Report(*self.losses.summarize(), round.early + round.sent_after, metrics=metrics)
         continues = self._requests.send_update(round.request, report, continues=continues)
         self.losses = Losses()
