@@ -72,24 +72,45 @@ type ScriptProgress struct {
 
 	unseenSince map[uint32]time.Time // of the scripts whose workers do not report
 	crashes     map[uint32]int       // of the scripts that have reported
-	step        uint64               // the furthest so far, since a round's steps are reported late
+	position    timelinePosition
+}
+
+// reportDelay is how long after a version the scripts' reports may still be those of the round before it.
+const reportDelay = 3 * time.Second
+
+// timelinePosition follows a run's step through its statuses.
+type timelinePosition struct {
+	step      uint64 // the furthest so far, since a round's steps are reported late
+	version   uint64
+	hasStatus bool
+	staleEnd  time.Time // before it, reports do not count for the open round
+}
+
+func (p *timelinePosition) advance(s *web.Status, now time.Time) {
+	if p.hasStatus && s.Version != p.version {
+		p.staleEnd = now.Add(reportDelay)
+	}
+	p.version, p.hasStatus, p.step = s.Version, true, max(p.step, s.Steps)
+	if !now.Before(p.staleEnd) {
+		p.step = max(p.step, findStep(s))
+	}
+	if s.Outlook != nil && s.Outlook.IsAtBoundary && hasPhase(s.Scripts, phase.Validating) {
+		p.step = s.Steps
+	}
 }
 
 // Format returns two lines: how far the script has come, and what each machine is doing.
 func (p *ScriptProgress) Format(s *web.Status, now time.Time) (position, machines string) {
 	scripts := p.listScripts(s, now)
-	p.step = max(p.step, findStep(s))
-	isAtBoundary := s.Outlook != nil && s.Outlook.IsAtBoundary
-	if isAtBoundary && hasPhase(scripts, phase.Validating) {
-		p.step = s.Steps // a late report of the last round may have counted for the next
-	}
-	isValidating := isAtBoundary && p.step == s.Steps
+	p.position.advance(s, now)
+	step := p.position.step
+	isValidating := s.Outlook != nil && s.Outlook.IsAtBoundary && step == s.Steps
 	metric := func(name string) (float64, bool) {
 		value, isMeasured := s.Metrics[name]
 		return value, isMeasured
 	}
-	position = formatPosition(p.step, s.StepBudget, s.Outlook, isValidating) + formatScriptMetric(metric, s.MainMetrics, s.TrainLoss) +
-		formatRest(s, p.step, scripts)
+	position = formatPosition(step, s.StepBudget, s.Outlook, isValidating) + formatScriptMetric(metric, s.MainMetrics, s.TrainLoss) +
+		formatRest(s, step, scripts)
 	return position, p.formatTrouble(s, scripts) + p.formatPhases(scripts) + formatGain(replica.Spending{Gain: s.Gain})
 }
 

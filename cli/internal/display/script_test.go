@@ -65,6 +65,24 @@ func TestALateReportDoesNotMoveAValidationIntoTheNextEpoch(t *testing.T) {
 	}
 }
 
+func TestReportsOfTheLastRoundDoNotCountForTheNext(t *testing.T) {
+	p, now := newScriptProgress(), time.Now()
+	s := web.Status{
+		Leader: "node-0", Version: 8, Steps: 80, StepBudget: 400, TrainLoss: math.NaN(),
+		Outlook: &replica.Outlook{EpochSteps: 100, RoundEnd: 100},
+		Scripts: []phase.Status{{Name: phase.Training, Done: 9, Planned: 10}},
+	}
+	p.Format(&s, now)
+	s.Version, s.Steps, s.Outlook = 9, 100, &replica.Outlook{EpochSteps: 100, RoundEnd: 121, IsAtBoundary: true}
+	if position, _ := p.Format(&s, now.Add(time.Second)); !strings.HasSuffix(position, "epoch 1/4  step 100/400") {
+		t.Errorf("with the old report: got %s", position)
+	}
+	s.Scripts[0].Done = 1
+	if position, _ := p.Format(&s, now.Add(time.Minute)); !strings.HasSuffix(position, "epoch 2/4  step 102/400") {
+		t.Errorf("with a new report: got %s", position)
+	}
+}
+
 func TestEachCrashIsSaidOnce(t *testing.T) {
 	p := newScriptProgress()
 	var said []string
