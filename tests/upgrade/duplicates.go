@@ -147,12 +147,14 @@ func dropDuplicates(checks []check, isRunElsewhere map[string]bool, out io.Write
 	return kept
 }
 
-// hashTestscripts returns the digests of a source tree's testscripts, which the steps test and long of CI run.
-func hashTestscripts(source fs.FS) map[string]bool {
+// hashOwnTests returns the digests of a source tree's testscripts and Python tests, which the steps test, long and python of CI run.
+func hashOwnTests(source fs.FS) map[string]bool {
 	digests := map[string]bool{}
-	files, _ := fs.Glob(source, testscriptsPattern) //nolint:errcheck // the pattern is valid
-	for _, file := range files {
-		digests[hashTest(source, file)] = true
+	for _, pattern := range []string{testscriptsPattern, packageTestsPattern, exampleTestsPattern} {
+		files, _ := fs.Glob(source, pattern) //nolint:errcheck // the patterns are valid
+		for _, file := range files {
+			digests[hashTest(source, file)] = true
+		}
 	}
 	return digests
 }

@@ -21,7 +21,11 @@ var slowTestsPattern = regexp.MustCompile(`^(pytest/(bench|export|jax|join|model
 	`pytest/(hf_progress|interruptions|joining|secure_aggregation|stalling|steering|validation|waits|whole_scripts)|` +
 	`example/(actors|cifar10|classp|fashion|graph|gymnasium|halpern|languages|lora|operators|personal|news|spirals))$`)
 
-const testscriptsPattern = "cli/testdata/*.txtar"
+const (
+	testscriptsPattern  = "cli/testdata/*.txtar"
+	packageTestsPattern = "python/tests/test_*.py"
+	exampleTestsPattern = "examples/*/test_*.py"
+)
 
 // releaseTestChecks run the release's own tests against today's build.
 func (p *releasePair) releaseTestChecks() (checks []check) {
@@ -30,7 +34,7 @@ func (p *releasePair) releaseTestChecks() (checks []check) {
 		files, _ := fs.Glob(source, pattern) //nolint:errcheck // the patterns are valid
 		return files
 	}
-	for _, file := range append(glob("python/tests/test_*.py"), glob("examples/*/test_*.py")...) {
+	for _, file := range append(glob(packageTestsPattern), glob(exampleTestsPattern)...) {
 		name := strings.TrimSuffix(strings.TrimPrefix(path.Base(file), "test_"), ".py")
 		if name == "api_reference" { // it compares a page of the release's manual; the group api compares the signatures
 			continue

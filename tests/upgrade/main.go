@@ -111,7 +111,7 @@ func checkUpgrades(ctx context.Context, o options) error {
 	}
 	var isRunElsewhere map[string]bool
 	if !o.Full && o.Run == "" {
-		isRunElsewhere = hashTestscripts(os.DirFS("."))
+		isRunElsewhere = hashOwnTests(os.DirFS("."))
 	}
 	checks = dropDuplicates(checks, isRunElsewhere, os.Stderr)
 	if o.List {
