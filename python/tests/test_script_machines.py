@@ -120,3 +120,62 @@ def test_other_gpus_than_alone_are_named(monkeypatch, machine_gpus, visible, exp
     devices.warn_of_chosen_gpu()
     devices.warn_of_smaller_batch(gpus=1, batch_size=8)
     assert [finding["kind"] for finding in take_findings()] == expected
+
+
+# The worker of b is away from the second epoch's first step until a has begun the last validation.
+LATE_SCRIPT = """
+import os, pathlib, signal, sys, time, torch, weir
+notes, absence, machine = pathlib.Path(sys.argv[1]), sys.argv[2], os.environ["MACHINE"]
+
+def wait_for(pattern):
+    deadline = time.monotonic() + 60
+    while not list(notes.glob(pattern)) and time.monotonic() < deadline:
+        time.sleep(0.05)
+
+model = torch.nn.Linear(1, 1, bias=False)
+optimizer = torch.optim.SGD(model.parameters(), 0.01)
+loader = weir.prepare(model, optimizer, torch.utils.data.DataLoader(torch.randn(36, 1)))
+for epoch in loader.epochs(3):
+    for inputs in loader:
+        if (machine, epoch) == ("b", 1) and not (notes / "away").exists():
+            (notes / "away").touch()
+            os.kill(os.getppid(), signal.SIGSTOP)
+            wait_for("validated 2 *")
+            os.kill(os.getppid(), signal.SIGCONT)
+            if absence == "crash":
+                os._exit(1)
+        optimizer.zero_grad(); model(inputs).exp().sum().backward(); optimizer.step()
+    (notes / f"validated {epoch} {model.weight.item()}").touch()
+    time.sleep(8 if (machine, epoch) == ("a", 2) else 0)  # b hears of this validation meanwhile
+    loader.report(val_loss=model.weight.item())
+sys.exit(machine == "a")
+"""
+
+
+def run_with_late_machine(folder: Path, absence: str, monkeypatch) -> dict:
+    project, lab, notes = folder / "project", folder / "lab", folder / "notes"
+    project.mkdir()
+    notes.mkdir()
+    (project / "train.py").write_text(LATE_SCRIPT)
+    hosts = Path(__file__).parents[2] / "tests/launch/local_hosts.py"
+    subprocess.run([sys.executable, hosts, lab, "a", "b"], check=True)
+    monkeypatch.setenv("PATH", f"{lab}/bin:{os.environ['PATH']}")
+    flags = ["--hosts=a,b", f"--port={random.randrange(24000, 28000, 4)}", "--out=run"]
+    command = [sys.executable, "train.py", str(notes), absence]
+    ended = run_weir(project, "run", *flags, "--", *command)
+    assert ended.returncode == 0, ended.stderr
+    return json.loads((project / "run/delivery.json").read_text())
+
+
+@full
+def test_a_script_that_restarts_at_the_end_validates_the_last_epoch(tmp_path, monkeypatch):
+    delivery = run_with_late_machine(tmp_path, "crash", monkeypatch)
+    epochs = sorted(note.name.split()[1] for note in tmp_path.glob("notes/validated *"))
+    assert epochs == ["0", "1", "2"]  # each with one model
+    assert delivery["machine"] == "b" and not delivery.get("complete")
+
+
+@full
+def test_a_machine_that_is_away_until_the_end_has_missed_validations(tmp_path, monkeypatch):
+    delivery = run_with_late_machine(tmp_path, "stall", monkeypatch)
+    assert delivery["machine"] == "b" and not delivery.get("complete")

@@ -115,7 +115,8 @@ class TimelineRequests:
             site.connection, self.requests, evaluator, noise, self._kept, has_start=bool(start)
         )
         self._unsaved_state = UnsavedStateCheck(self.module)
-        self._has_restored, self._newest_version = False, -1
+        self._has_restored = False
+        self._newest_version, self._newest_position = -1, 0
 
     def _is_large(self) -> bool:
         return int(self.module.layout.dim) > _MAX_SMALL_MODEL
@@ -155,12 +156,20 @@ class TimelineRequests:
             self._kept.warn_of_replaced_rates("Undo it, or start a new run")
         elif not self._has_restored:
             self._kept.restore(request.state, None)
-        self._has_restored, self._newest_version = True, max(self._newest_version, request.version)
+        self._has_restored = True
+        if request.version >= self._newest_version:
+            self._newest_version, self._newest_position = request.version, request.position
         return request
 
-    def has_missed_versions(self) -> bool:
-        """Returns whether the run has gone on without this process, before its final model."""
-        return self.requests.final_version > self._newest_version + 1
+    @property
+    def final_position(self) -> int:
+        """Where the final model stands, or 0 if no request has said so."""
+        return self._newest_position if self.requests.final_version <= self._newest_version else 0
+
+    def has_missed_versions(self, boundary: int) -> bool:
+        """Returns whether the run has gone on without this process, which awaits a boundary."""
+        has_gap = self.requests.final_version > self._newest_version + 1
+        return has_gap or self._newest_position > boundary
 
     def load(self) -> None:
         """Gives the module the version of the open request, or the final model."""

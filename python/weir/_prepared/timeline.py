@@ -194,10 +194,8 @@ class Timeline:
             self.end_training()
             return False
         if self._request is None:  # the code after the loop needs the variables of an epoch
-            is_behind = (
-                self._site.welcome.get("asynchronous") and self._requests.has_missed_versions()
-            )
-            reached = 0 if is_behind else self._unvalidated
+            may_be_behind = self._site.welcome.get("asynchronous")
+            reached = self._requests.final_position if may_be_behind else self._unvalidated
             self.position = min(reached or self.boundaries.steps, self.boundaries.steps)
         is_validation_owed = self._request is None or self._is_validation_owed(self.position)
         self._open_stretch(self.position - 1 if is_validation_owed else self.position)
@@ -488,7 +486,7 @@ class Timeline:
     def _begin_validation(self) -> None:
         if self._request is not None:
             self._placement.arrive(self.position, self.boundaries)
-        elif self._requests.has_missed_versions():
+        elif self._requests.has_missed_versions(self.boundary):
             self._validations.has_missed = True
         self._requests.early_steps.discard()
         self._load_version()
