@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 from contextlib import ExitStack
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -15,6 +16,11 @@ torch = pytest.importorskip("torch")
 from sites import run_weir
 
 import weir
+from weir._prepared.boundaries import Boundaries
+from weir._prepared.requests import TimelineRequests
+from weir._prepared.schedulers import TimelineSchedulers
+from weir._prepared.timeline import Timeline
+from weir._protocol import semantics
 from weir._protocol.notices import take_findings
 from weir._script.large_state import LargeState
 
@@ -127,3 +133,22 @@ def test_a_terminated_script_writes_its_moments_and_ends(hooks):
     ended = subprocess.run([sys.executable, "-c", script], env=os.environ | paths)
     assert ended.returncode == -signal.SIGTERM
     assert count_steps(restart({"position": 30, "settings": [{}]}, hooks)) == 3
+
+
+def test_a_process_that_starts_in_the_last_validation_continues_in_the_last_epoch(hooks):
+    site = MagicMock(welcome={"asynchronous": True}, rules=max(semantics.COUNTED_SCRIPTS))
+    model = torch.nn.Linear(1, 1)
+    schedulers = TimelineSchedulers(torch.optim.SGD(model.parameters(), 1), [])
+    timeline = Timeline(site, model, schedulers, MagicMock())
+    hooks.enter_context(timeline.hooks)
+    timeline.boundaries, timeline._keeps_variables = Boundaries(108, 36), True
+    timeline.load_state_dict({"unvalidated": 72, "batches_per_step": 0})
+    # weir asks for the validation of the last version, which this machine has not trained.
+    requests = timeline._requests = TimelineRequests.__new__(TimelineRequests)
+    requests._site, requests._kept, requests.held_weights = site, MagicMock(), MagicMock()
+    requests._has_restored, requests._newest_version = False, -1
+    validation = {"op": "validate", "version": 16, "spent": 108}, bytearray()
+    requests.requests = MagicMock(
+        final_version=16, **{"wait_for_round.side_effect": [validation, None]}
+    )
+    assert timeline.begin_stretch() and timeline.boundary == 108

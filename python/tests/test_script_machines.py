@@ -135,6 +135,8 @@ def wait_for(pattern):
 model = torch.nn.Linear(1, 1, bias=False)
 optimizer = torch.optim.SGD(model.parameters(), 0.01)
 loader = weir.prepare(model, optimizer, torch.utils.data.DataLoader(torch.randn(36, 1)))
+if machine == "b" and (notes / "away").exists():
+    (notes / "back").touch()
 for epoch in loader.epochs(3):
     for inputs in loader:
         if (machine, epoch) == ("b", 1) and not (notes / "away").exists():
@@ -144,16 +146,21 @@ for epoch in loader.epochs(3):
             os.kill(os.getppid(), signal.SIGCONT)
             if absence == "crash":
                 os._exit(1)
+            (notes / "back").touch()
         optimizer.zero_grad(); model(inputs).exp().sum().backward(); optimizer.step()
     (notes / f"validated {epoch} {model.weight.item()}").touch()
-    time.sleep(8 if (machine, epoch) == ("a", 2) else 0)  # b hears of this validation meanwhile
+    if (machine, epoch) == ("a", 2):
+        wait_for("back")
+        time.sleep(5)  # b hears of this validation meanwhile
     loader.report(val_loss=model.weight.item())
-sys.exit(machine == "a")
+sys.exit(machine == "a")  # so that the files of b are delivered
 """
 
 
-def run_with_late_machine(folder: Path, absence: str, monkeypatch) -> dict:
-    project, lab, notes = folder / "project", folder / "lab", folder / "notes"
+@full
+@pytest.mark.parametrize("absence", ["pause", "crash"])
+def test_a_script_that_is_left_in_an_epoch_has_missed_validations(tmp_path, monkeypatch, absence):
+    project, lab, notes = tmp_path / "project", tmp_path / "lab", tmp_path / "notes"
     project.mkdir()
     notes.mkdir()
     (project / "train.py").write_text(LATE_SCRIPT)
@@ -161,21 +168,7 @@ def run_with_late_machine(folder: Path, absence: str, monkeypatch) -> dict:
     subprocess.run([sys.executable, hosts, lab, "a", "b"], check=True)
     monkeypatch.setenv("PATH", f"{lab}/bin:{os.environ['PATH']}")
     flags = ["--hosts=a,b", f"--port={random.randrange(24000, 28000, 4)}", "--out=run"]
-    command = [sys.executable, "train.py", str(notes), absence]
-    ended = run_weir(project, "run", *flags, "--", *command)
+    ended = run_weir(project, "run", *flags, "--", sys.executable, "train.py", str(notes), absence)
     assert ended.returncode == 0, ended.stderr
-    return json.loads((project / "run/delivery.json").read_text())
-
-
-@full
-def test_a_script_that_restarts_at_the_end_validates_the_last_epoch(tmp_path, monkeypatch):
-    delivery = run_with_late_machine(tmp_path, "crash", monkeypatch)
-    epochs = sorted(note.name.split()[1] for note in tmp_path.glob("notes/validated *"))
-    assert epochs == ["0", "1", "2"]  # each with one model
-    assert delivery["machine"] == "b" and not delivery.get("complete")
-
-
-@full
-def test_a_machine_that_is_away_until_the_end_has_missed_validations(tmp_path, monkeypatch):
-    delivery = run_with_late_machine(tmp_path, "stall", monkeypatch)
-    assert delivery["machine"] == "b" and not delivery.get("complete")
+    delivery = json.loads((project / "run/delivery.json").read_text())
+    assert delivery["machine"] == "b" and not delivery["complete"]
