@@ -58,7 +58,7 @@ def train(layer, steps, factor, change=lambda layer: None):
     for _ in range(steps):
         layer(BATCH)
     change(layer)
-    statistics.advance(factor)
+    statistics.extrapolate_to_timeline(factor)
     return [float(layer.running_mean), float(layer.running_var)]
 
 

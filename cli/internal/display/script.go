@@ -86,7 +86,7 @@ type timelinePosition struct {
 	staleEnd  time.Time // before it, reports do not count for the open round
 }
 
-func (p *timelinePosition) advance(s *web.Status, now time.Time) {
+func (p *timelinePosition) updateStep(s *web.Status, now time.Time) {
 	if p.hasStatus && s.Version != p.version {
 		p.staleEnd = now.Add(reportDelay)
 	}
@@ -102,7 +102,7 @@ func (p *timelinePosition) advance(s *web.Status, now time.Time) {
 // Format returns two lines: how far the script has come, and what each machine is doing.
 func (p *ScriptProgress) Format(s *web.Status, now time.Time) (position, machines string) {
 	scripts := p.listScripts(s, now)
-	p.position.advance(s, now)
+	p.position.updateStep(s, now)
 	step := p.position.step
 	isValidating := s.Outlook != nil && s.Outlook.IsAtBoundary && step == s.Steps
 	metric := func(name string) (float64, bool) {

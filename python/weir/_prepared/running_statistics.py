@@ -37,7 +37,7 @@ class RunningStatistics:
         modules = filter(_has_statistics, self._model.modules()) if self._is_enabled else ()
         self._layers = [_Layer(m, *(getattr(m, name).clone() for name in _FIELDS)) for m in modules]
 
-    def advance(self, factor: float) -> None:
+    def extrapolate_to_timeline(self, factor: float) -> None:
         """Runs before an update, each of whose steps stands for `factor` steps of the timeline."""
         for layer in self._layers if factor > 1 else ():
             module = layer.module

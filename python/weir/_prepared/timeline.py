@@ -470,7 +470,8 @@ class Timeline:
             metrics["first_batches"] = checksum
         metrics, self._judged_rate = metrics | self._judged_rate, {}
         round.sent_after, self._unvalidated = round.count_steps(placement.unit), round.request.end
-        self._statistics.advance((round.request.end - round.request.position) / round.sent_after)
+        span = round.request.end - round.request.position
+        self._statistics.extrapolate_to_timeline(span / round.sent_after)
         report = Report(*self.losses.summarize(), round.early + round.sent_after, metrics=metrics)
         continues = self._requests.send_update(round.request, report, continues=continues)
         self.losses = Losses()
