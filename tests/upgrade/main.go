@@ -33,9 +33,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"runtime"
 	"slices"
@@ -47,7 +49,7 @@ import (
 
 type options struct {
 	Full    bool   `help:"Also run the slow checks, and those of the older releases."`
-	Seed    uint64 `default:"1" help:"Seed of the short form's sample of the checks."`
+	Seed    uint64 `default:"1" help:"Seed of the short form's sample of the checks, and of the full form's order."`
 	Run     string `placeholder:"REGEXP" help:"Run only the checks whose names match: slow ones and those of older releases too."`
 	List    bool   `help:"Print the names of the checks instead of running them."`
 	Times   int    `default:"1" help:"How often each check runs."`
@@ -120,10 +122,14 @@ func checkUpgrades(ctx context.Context, o options) error {
 		}
 		return nil
 	}
+	if o.Full {
+		// Checks that wait then run beside those that compute, and a break shows early, whichever release it concerns.
+		rand.New(rand.NewPCG(o.Seed, 0)).Shuffle(len(checks), reflect.Swapper(checks))
+	}
 	if o.Jobs < 1 {
 		o.Jobs = 3 * runtime.GOMAXPROCS(0)
 	}
-	r := runner{workDir: work, maxParallelChecks: o.Jobs, verbose: o.Verbose, allowed: allowed, out: os.Stdout}
+	r := runner{workDir: work, maxParallelChecks: o.Jobs, verbose: o.Verbose, keepsFolders: o.Keep != "", allowed: allowed, out: os.Stdout}
 	return errors.Join(r.runAll(ctx, slices.Repeat(checks, max(1, o.Times))), ctx.Err())
 }
 

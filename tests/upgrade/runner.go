@@ -43,6 +43,7 @@ type runner struct {
 	workDir           string
 	maxParallelChecks int
 	verbose           bool
+	keepsFolders      bool
 	allowed           allowList
 	out               io.Writer
 
@@ -88,6 +89,9 @@ func (r *runner) runCheck(ctx context.Context, c check) error {
 	}
 	began := time.Now()
 	differences, err := c.run(ctx, dir)
+	if !r.keepsFolders { // the folders are in memory, and the full form has more than ten thousand
+		_ = os.RemoveAll(dir) //nolint:errcheck // what is left goes with the work folder
+	}
 	var failures []string
 	if err != nil {
 		failures = []string{err.Error()}

@@ -94,7 +94,7 @@ func (p *releasePair) caseChecks(cases []runCase) (checks []check) {
 		}
 		withReference := func(run func(context.Context, string, runCase, *referenceSimulation) error) checkFunc {
 			return withoutAllowList(func(ctx context.Context, dir string) error {
-				if err := p.ensureReferenceSimulation(ctx, dir, c, ref); err != nil {
+				if err := p.ensureReferenceSimulation(ctx, c, ref); err != nil {
 					return err
 				}
 				return run(ctx, dir, c, ref)
@@ -111,8 +111,12 @@ func (p *releasePair) caseChecks(cases []runCase) (checks []check) {
 }
 
 // ensureReferenceSimulation simulates the case with the release, unless another check has done so.
-func (p *releasePair) ensureReferenceSimulation(ctx context.Context, dir string, c runCase, ref *referenceSimulation) error {
+func (p *releasePair) ensureReferenceSimulation(ctx context.Context, c runCase, ref *referenceSimulation) error {
 	ref.once.Do(func() {
+		var dir string // it outlives the check's own folder
+		if dir, ref.err = os.MkdirTemp(filepath.Dir(p.inputsDir), "reference-"); ref.err != nil {
+			return
+		}
 		ref.dir = filepath.Join(dir, "reference")
 		if ref.result, ref.err = p.simulate(ctx, p.old, c, ref.dir); ref.err != nil {
 			ref.err = fmt.Errorf("the release fails on this case: %w", ref.err)
@@ -171,7 +175,7 @@ func (p *releasePair) resumeSimulation(ctx context.Context, dir string, c runCas
 // compareNewRun starts a run with today's build. It must have the settings, files and result of the
 // newest release's run. Earlier releases, which that one may contradict, only require that it runs.
 func (p *releasePair) compareNewRun(ctx context.Context, dir string, c runCase, ref *referenceSimulation) ([]difference, error) {
-	if err := p.ensureReferenceSimulation(ctx, dir, c, ref); err != nil {
+	if err := p.ensureReferenceSimulation(ctx, c, ref); err != nil {
 		return nil, err
 	}
 	run := filepath.Join(dir, "run")
