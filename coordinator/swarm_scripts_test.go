@@ -15,6 +15,8 @@ import (
 
 var wardTimeline = problem.Timeline{Steps: 240, Epoch: 80}
 
+const startMetric = "start_position" // of a round, on the timeline
+
 // ScriptConfig lets package config take wards for a prepared script.
 func (p wards) ScriptConfig() program.Config {
 	return program.Config{Prepared: p.IsScript, Asynchronous: p.IsScript, Isolate: p.IsScript}
@@ -28,7 +30,9 @@ func takeScriptSteps(r problem.Round) (time.Duration, problem.Report) {
 		pause = 50 * step
 	}
 	metrics := problem.Metrics{
-		{Name: problem.EndMetric, Value: float64(r.Budget.Spent + r.Budget.Span)}, {Name: problem.StepSecondsMetric, Value: step.Seconds()},
+		{Name: problem.EndMetric, Value: float64(r.Budget.Spent + r.Budget.Span)},
+		{Name: problem.StepSecondsMetric, Value: step.Seconds()},
+		{Name: startMetric, Value: float64(r.Budget.Spent)},
 	}
 	return pause + time.Duration(r.Steps)*step, problem.Report{Loss: 1, Steps: r.Steps, Samples: r.Steps, Metrics: metrics}
 }
@@ -48,24 +52,42 @@ func (p *swarmPlan) drawScript(seed uint64) {
 	p.addIfValid(pick(r, nil, []string{"compress={kind: topk, density: 0.5, values: int2, feedback: ec}"})...)
 }
 
-// checkTimeline checks that the versions of a script's run never move back, and pass none of its boundaries.
+// checkRoundsAdvance checks that each of a client's rounds begins after its previous one, and passes no boundary. The order
+// within a version says nothing, since a late update belongs to an earlier round.
+func checkRoundsAdvance(updates []record.UpdateRow) error {
+	previousEnds := map[int]float64{}
+	for _, u := range updates {
+		if u.Reported == nil || u.Version == 0 {
+			continue
+		}
+		start, _ := u.Reported.Get(startMetric)
+		end, _ := u.Reported.Get(problem.EndMetric)
+		if start < previousEnds[u.Client] || end < start || uint64(end) > wardTimeline.FindBoundary(uint64(start)) {
+			return fmt.Errorf("timeline: round %d of client %d goes from step %v to %v, after one that ended at %v",
+				u.Seq, u.Client, start, end, previousEnds[u.Client])
+		}
+		previousEnds[u.Client] = end
+	}
+	return nil
+}
+
+// checkTimeline checks that a script's run never moves back, and that its versions pass none of its boundaries.
 func (s *swarmLab) checkTimeline(r *record.Loaded) error {
 	if !s.cfg.Problem.IsPrepared() {
 		return nil
 	}
-	ends := make([]uint64, r.Summary.Versions+1)
-	for _, u := range r.Updates {
-		if u.Reported != nil {
-			end, _ := u.Reported.Get(problem.EndMetric)
-			ends[u.Version] = max(ends[u.Version], uint64(end))
-		}
+	if err := checkRoundsAdvance(r.Updates); err != nil {
+		return err
 	}
-	var position uint64
-	for i, end := range ends[1:] {
-		if end < position || end > wardTimeline.FindBoundary(position) {
-			return fmt.Errorf("timeline: version %d stands at step %d, after one at %d", i+1, end, position)
+	steps := r.LocateVersions()
+	var limit uint64
+	for version := uint64(1); version <= r.Summary.Versions; version++ {
+		if limit = wardTimeline.FindBoundary(limit); steps[version] == 0 || steps[version] > limit {
+			return fmt.Errorf("timeline: version %d stands at step %d, after one at %d", version, steps[version], steps[version-1])
 		}
-		position = end
+		if steps[version] > steps[version-1] { // a version with only late updates may stand anywhere up to the limit
+			limit = steps[version]
+		}
 	}
 	if r.Summary.OverlappedSteps > 0 {
 		s.outcomes = append(s.outcomes, "overlap")

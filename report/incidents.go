@@ -63,7 +63,7 @@ func describeIncidents(l *record.Loaded) (sentences []string) {
 func (i incident) describeSpan(l *record.Loaded) string {
 	from, to := l.Versions[i.from].Version, l.Versions[i.to].Version
 	if IsPrepared(l) {
-		if steps := locateVersions(l); steps[to] > 0 {
+		if steps := l.LocateVersions(); steps[to] > 0 {
 			return fmt.Sprintf("steps %d and %d", steps[from], steps[to])
 		}
 	}

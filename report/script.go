@@ -7,7 +7,6 @@ import (
 
 	"weir/internal/ending"
 	"weir/internal/hostnames"
-	"weir/problem"
 	"weir/record"
 	"weir/report/chart"
 )
@@ -23,7 +22,7 @@ type scriptPage struct {
 // newScriptPage returns false if the record does not place every version on the script's timeline.
 func newScriptPage(l loadedRun) (p scriptPage, isPossible bool) {
 	p = scriptPage{run: l, machines: record.ReadHosts(l.Dir), positions: map[uint64]float64{}}
-	for version, step := range locateVersions(l.Loaded) {
+	for version, step := range l.LocateVersions() {
 		p.positions[version] = float64(step) / float64(max(1, l.Summary.EpochSteps))
 	}
 	_, isPossible = p.positions[l.Summary.Versions]
@@ -33,7 +32,7 @@ func newScriptPage(l loadedRun) (p scriptPage, isPossible bool) {
 // NameVersion returns "version 12", or for a prepared script the version's place on its timeline: "epoch 3" or "step 500".
 func NameVersion(l *record.Loaded, version uint64) string {
 	if IsPrepared(l) {
-		switch step, epoch := locateVersions(l)[version], l.Summary.EpochSteps; {
+		switch step, epoch := l.LocateVersions()[version], l.Summary.EpochSteps; {
 		case step > 0 && epoch > 0 && step%epoch == 0:
 			return fmt.Sprint("epoch ", step/epoch)
 		case step > 0:
@@ -41,20 +40,6 @@ func NameVersion(l *record.Loaded, version uint64) string {
 		}
 	}
 	return fmt.Sprint("version ", version)
-}
-
-// locateVersions returns the steps of a prepared script's timeline at which its versions stand.
-func locateVersions(l *record.Loaded) map[uint64]uint64 {
-	steps := map[uint64]uint64{}
-	for _, u := range l.Updates {
-		if u.Reported == nil || u.Version == 0 {
-			continue
-		}
-		if end, isReported := u.Reported.Get(problem.EndMetric); isReported {
-			steps[u.Version] = uint64(end)
-		}
-	}
-	return steps
 }
 
 // adapt returns the usual page of the run in the script's terms.

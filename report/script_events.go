@@ -74,7 +74,7 @@ func locateEvents(events []record.Event, rows []record.VersionRow) []uint64 {
 
 // eventsSection places the events by the script's steps, since the run's clock is not that of the machines' phases.
 func (p scriptPage) eventsSection() section {
-	events, steps, list := listScriptEvents(p.run.Loaded), locateVersions(p.run.Loaded), panel{Wide: true}
+	events, steps, list := listScriptEvents(p.run.Loaded), p.run.LocateVersions(), panel{Wide: true}
 	s := section{ID: "events", Title: "Alarms and events"}
 	if len(events) > maxShownEvents {
 		s.Note, events = fmt.Sprintf("The last %d events; summary.json has more.", maxShownEvents), events[len(events)-maxShownEvents:]

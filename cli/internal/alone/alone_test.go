@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"weir/problem"
 	"weir/record"
 )
 
@@ -63,5 +64,26 @@ func TestAFailureAloneShowsTheScriptsLastLines(t *testing.T) {
 	})
 	if err == nil || !strings.Contains(err.Error(), "\n  100%\n  ValueError: no ") || strings.Contains(err.Error(), "\x1b") {
 		t.Errorf("got %q", err)
+	}
+}
+
+func TestTheRateOfALateUpdateIsNoDifference(t *testing.T) {
+	baseline := Outcome{optimizerSteps: 400, rates: []rateInterval{{0, 1, 1}, {150, 0.1, 0.1}}}
+	l := &record.Loaded{Summary: record.Summary{Versions: 4, Steps: 400}}
+	add := func(version uint64, end, rate float64) {
+		reported := &problem.Metrics{{Name: problem.EndMetric, Value: end}, {Name: rateMetric, Value: rate}}
+		l.Updates = append(l.Updates, record.UpdateRow{Version: version, Reported: reported})
+	}
+	add(1, 100, 1)
+	add(2, 200, 0.1)
+	add(3, 300, 0.1)
+	add(3, 100, 1) // late
+	add(4, 400, 0.1)
+	if got := describeRateDifference(l, baseline); got != "" {
+		t.Error(got)
+	}
+	add(3, 300, 1)
+	if got := describeRateDifference(l, baseline); !strings.Contains(got, "step 300 of 400: 0.1 alone, and 1 in the run") {
+		t.Errorf("a wrong rate gives %q", got)
 	}
 }

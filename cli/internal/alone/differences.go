@@ -99,7 +99,7 @@ const (
 
 // describeRateDifference names the first round whose learning rate the script alone does not have at about that step, or returns "".
 func describeRateDifference(l *record.Loaded, baseline Outcome) string {
-	ends := readPositions(l)
+	ends := l.LocateVersions()
 	if len(baseline.rates) == 0 || len(ends) == 0 {
 		return ""
 	}
@@ -109,12 +109,16 @@ func describeRateDifference(l *record.Loaded, baseline Outcome) string {
 	}
 	_, peak := findRateRange(baseline.rates, 0, math.Inf(1))
 	margin := positionMargin*length + 1
+	convert := func(step uint64) float64 { return float64(step) / float64(max(1, l.Summary.Steps)) * length }
 	for _, u := range l.Updates {
 		rate, isReported := readMetric(u, rateMetric)
-		if !isReported || u.Version == 0 || u.Version+1 >= uint64(len(ends)) { // the last rate follows the last step
+		if !isReported || u.Version == 0 || u.Version >= l.Summary.Versions { // the last rate follows the last step
 			continue
 		}
-		from, to := ends[u.Version-1]*length, ends[u.Version]*length
+		if end, _ := readMetric(u, problem.EndMetric); uint64(end) < ends[u.Version] { // a late update has an earlier round's rate
+			continue
+		}
+		from, to := convert(ends[u.Version-1]), convert(ends[u.Version])
 		if to >= baseline.optimizerSteps {
 			break
 		}
@@ -135,15 +139,4 @@ func findRateRange(rates []rateInterval, from, to float64) (low, high float64) {
 		}
 	}
 	return low, high
-}
-
-// readPositions returns the share of the run's timeline at which each version stands, or nil if the scripts do not report it.
-func readPositions(l *record.Loaded) (shares []float64) {
-	for _, u := range l.Updates {
-		if end, isReported := readMetric(u, problem.EndMetric); isReported && u.Version > 0 {
-			shares = append(shares, make([]float64, max(0, int(u.Version)+1-len(shares)))...)
-			shares[u.Version] = end / float64(max(1, l.Summary.Steps))
-		}
-	}
-	return shares
 }
