@@ -59,7 +59,6 @@ linters:
           files: ["$all", "!$test", "!**/internal/json/*.go", "!**/examples/**", "!**/dataset/records/*.go"] # records reads tokens
           deny:
             - {pkg: "encoding/json", desc: "use weir/internal/json, which writes numbers that are not finite"}
-            - {pkg: "github.com/go-json-experiment/json", desc: "use weir/internal/json"}
     errcheck:
       exclude-functions:
         - (*weir/internal/finding.Inbox).Receive # these two return a finding, which is an error only for callbacks

@@ -99,7 +99,7 @@ func (v *View) Server(name string) (Member, bool) {
 
 // RunStatus is a run with its live status, as listed for users.
 type RunStatus struct {
-	Run       `json:",inline"`
+	Run
 	Waits     string `json:"waits,omitempty"`    // what the run waits for, or which sites are not taking part
 	Undecided bool   `json:"undecided,omitzero"` // machines are still expected to answer
 	Progress  string `json:"progress,omitempty"`
@@ -119,9 +119,9 @@ func (s *RunStatus) Redact(p *Plan) {
 
 // MemberStatus is a member with its live status, as listed for users.
 type MemberStatus struct {
-	Member `json:",inline"`
-	Says   string `json:"says,omitempty"`  // status: leads, joins, here, away or invited
-	Build  string `json:"build,omitempty"` // the build of the member's service process
+	Member
+	Says  string `json:"says,omitempty"`  // status: leads, joins, here, away or invited
+	Build string `json:"build,omitempty"` // the build of the member's service process
 }
 
 // Submission is the request to queue a run whose bundle was already uploaded to a server.
@@ -133,7 +133,7 @@ type Submission struct {
 
 // JoinRequest is the request to become a member. The new member's key is the TLS client key.
 type JoinRequest struct {
-	Member `json:",inline"`
+	Member
 	Secret string `json:"secret"`
 }
 

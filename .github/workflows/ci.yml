@@ -21,7 +21,7 @@ jobs:
     # Debian, as root and privileged: .ci/run installs Debian's packages, and the cluster tests
     # create network namespaces and loop devices.
     container:
-      image: golang:1.26-bookworm
+      image: python:3.14-bookworm # as in .python-version
       options: --privileged --shm-size 6g
     strategy:
       fail-fast: false
@@ -39,10 +39,15 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the upgrade step builds the releases from their commits
-      - name: Install Python and npm
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2 # for the oldest and the newest Python
+      - name: Install npm
         run: |
           apt-get update -qq
-          apt-get install -y -qq python3-venv npm
+          apt-get install -y -qq npm
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Run the checks of each change
         if: env.FULL != 'true'

@@ -72,10 +72,10 @@ type nodeState struct {
 	Committed logPosition       `json:"committed"` // newest entry known to be committed
 	Last      logPosition       `json:"last"`      // newest entry of the node's log
 	Members   committedConfig   `json:"members"`
-	Denied    string            `json:"denied,omitempty"`          // why the caller may not join, if it asked to
-	Sync      time.Duration     `json:"sync,omitzero,format:nano"` // 99th percentile of the node's disk sync latency
-	Trip      time.Duration     `json:"trip,omitzero,format:nano"` // longest round-trip time from the node to any peer
-	Clock     int64             `json:"clock,omitzero"`            // the node's clock, in nanoseconds since 1970
+	Denied    string            `json:"denied,omitempty"` // why the caller may not join, if it asked to
+	Sync      time.Duration     `json:"sync,omitzero"`    // 99th percentile of the node's disk sync latency
+	Trip      time.Duration     `json:"trip,omitzero"`    // longest round-trip time from the node to any peer
+	Clock     int64             `json:"clock,omitzero"`   // the node's clock, in nanoseconds since 1970
 }
 
 // mismatchReason returns why this node must not talk to the other node, or "" if it may.

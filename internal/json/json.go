@@ -1,9 +1,10 @@
 // Package json encodes and decodes JSON for all of weir. NaN and infinity, which JSON lacks, are
-// written as null, and null reads back as NaN. Errors name the line.
+// written as null, and null reads back as NaN. A duration is a number of nanoseconds. Errors name the line.
 package json
 
 import (
 	"bytes"
+	jsonv1 "encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,8 +14,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 
 	"weir/internal/near"
 )
@@ -22,21 +23,25 @@ import (
 var (
 	marshalOptions = json.JoinOptions(
 		json.Deterministic(true),
+		jsonv1.FormatDurationAsNano(true),
 		jsontext.AllowInvalidUTF8(true), // a string may have been truncated within a character
 		json.WithMarshalers(json.MarshalToFunc(func(out *jsontext.Encoder, v float64) error {
 			if math.IsNaN(v) || math.IsInf(v, 0) {
 				return out.WriteToken(jsontext.Null)
 			}
-			return json.SkipFunc // use the default encoding
+			return errors.ErrUnsupported // use the default encoding
 		})),
 	)
-	unmarshalOptions = json.WithUnmarshalers(json.UnmarshalFromFunc(func(in *jsontext.Decoder, v *float64) error {
-		if in.PeekKind() != 'n' {
-			return json.SkipFunc
-		}
-		*v = math.NaN()
-		return in.SkipValue()
-	}))
+	unmarshalOptions = json.JoinOptions(
+		jsonv1.FormatDurationAsNano(true),
+		json.WithUnmarshalers(json.UnmarshalFromFunc(func(in *jsontext.Decoder, v *float64) error {
+			if in.PeekKind() != 'n' {
+				return errors.ErrUnsupported
+			}
+			*v = math.NaN()
+			return in.SkipValue()
+		})),
+	)
 )
 
 // Raw is an encoded value that is passed through as it is.
@@ -96,7 +101,7 @@ var strictUnmarshalOptions = json.JoinOptions(
 		if in.PeekKind() == 'n' {
 			return errors.New("is null: must be a number")
 		}
-		return json.SkipFunc
+		return errors.ErrUnsupported
 	})),
 )
 

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"time"
 )
 
 type numbers struct {
@@ -19,6 +20,18 @@ func TestNumbersThatAreNotFinite(t *testing.T) {
 	var got numbers
 	if err := Unmarshal(text, &got); err != nil || !math.IsNaN(got.A[0]) || !math.IsNaN(got.A[1]) || got.A[2] != .25 || got.B != nil {
 		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+// Nodes of different releases exchange durations in their handshake.
+func TestDurationsAreNanoseconds(t *testing.T) {
+	text, err := Marshal(1500 * time.Millisecond)
+	if err != nil || string(text) != "1500000000" {
+		t.Errorf("%s, %v", text, err)
+	}
+	var got time.Duration
+	if err := Unmarshal(text, &got); err != nil || got != 1500*time.Millisecond {
+		t.Errorf("%v, %v", got, err)
 	}
 }
 

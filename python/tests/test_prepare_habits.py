@@ -115,7 +115,7 @@ def test_alone_the_numbers_are_the_scripts_own():
     assert weir.prepare(model, optimizer, range(0, 100, 20)).step == 0
 
 
-@pytest.mark.parametrize("version", ["this", "3.10", "3.14"])
+@pytest.mark.parametrize("version", ["this", "3.10", "3.15"])
 def test_break_and_keep_under_each_python(version):
     if version != "this" and not (folder := find_tool(f"python-{version}")):
         pytest.skip(f"Python {version} is missing: .ci/run --install")

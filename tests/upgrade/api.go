@@ -43,11 +43,11 @@ func (p *releasePair) compareGoAPI(ctx context.Context, _ string) ([]difference,
 	if len(public) == 0 {
 		return nil, errors.New("the release's " + releasesPage + " has no table of Go packages")
 	}
-	old, err := newImporter(ctx, p.old.sourceDir, public, releaseBuildFlags...)
+	old, err := newImporter(ctx, newReleaseGoCommand(p.old.sourceDir), public, releaseBuildFlags...)
 	if err != nil {
 		return nil, err
 	}
-	today, err := newImporter(ctx, p.current.sourceDir, public)
+	today, err := newImporter(ctx, newGoCommand(p.current.sourceDir), public)
 	if err != nil {
 		return nil, err
 	}
@@ -86,10 +86,10 @@ func findUnnameableTypes(today types.Importer, public []string) (leaks []differe
 }
 
 // newImporter compiles the packages of a module, and returns an importer of them and their imports.
-func newImporter(ctx context.Context, module string, packages []string, buildFlags ...string) (types.Importer, error) {
+func newImporter(ctx context.Context, module command, packages []string, buildFlags ...string) (types.Importer, error) {
 	args := slices.Concat([]string{"list", "-e", "-export", "-deps", "-buildvcs=false", "-f", "{{.ImportPath}} {{.Export}}"},
 		buildFlags, packages)
-	out, err := newGoCommand(module).output(ctx, "go", args...)
+	out, err := module.output(ctx, "go", args...)
 	exports := map[string]string{}
 	for line := range strings.Lines(out) {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")

@@ -133,6 +133,16 @@ func newGoCommand(dir string) command {
 	return command{dir: dir, timeout: buildTimeout, env: []string{"GOGC=400", "GOMEMLIMIT=4GiB"}}
 }
 
+// newReleaseGoCommand compiles a release's source. Releases up to 0.8.0 use a JSON library that does not compile
+// beside Go's encoding/json/v2. Without that package, they have the library's own code, as they had in Go 1.26.
+func newReleaseGoCommand(dir string) command {
+	c := newGoCommand(dir)
+	if module, _ := os.ReadFile(filepath.Join(dir, "go.mod")); strings.Contains(string(module), "\ngo 1.26") { //nolint:errcheck // go reports it
+		return c.withEnv("GOEXPERIMENT=nojsonv2")
+	}
+	return c
+}
+
 // patchedProgram is a further program that is built from a release's source with a few lines
 // replaced.
 type patchedProgram struct {
@@ -208,7 +218,7 @@ func (r release) build(ctx context.Context, cache string) (build, error) {
 		return b, err
 	}
 	args := slices.Concat([]string{"build"}, releaseBuildFlags, []string{"-o", b.binary(), "./cmd/weir"})
-	if _, err := newGoCommand(b.sourceDir).output(ctx, "go", args...); err != nil {
+	if _, err := newReleaseGoCommand(b.sourceDir).output(ctx, "go", args...); err != nil {
 		return b, err
 	}
 	for _, v := range []patchedProgram{interruptibleProgram, scriptRunnerProgram} {
@@ -254,6 +264,6 @@ func (v patchedProgram) compile(ctx context.Context, b build) error {
 	const unoptimizedCLI = "-gcflags=weir/cli=-dwarf=false -N -l" // either patch makes Go compile this large package again
 	flags := slices.Concat(releaseBuildFlags, []string{unoptimizedCLI, "-overlay", patched + ".json", "-o", filepath.Join(b.dir, v.name)})
 	args := slices.Insert(slices.Clone(v.goArgs), len(v.goArgs)-1, flags...)
-	_, err = newGoCommand(b.sourceDir).output(ctx, "go", args...)
+	_, err = newReleaseGoCommand(b.sourceDir).output(ctx, "go", args...)
 	return err
 }

@@ -8,7 +8,7 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 
 	"weir/problem/learn/dataset/table"
 )
