@@ -137,7 +137,8 @@ func newGoCommand(dir string) command {
 // beside Go's encoding/json/v2. Without that package, they have the library's own code, as they had in Go 1.26.
 func newReleaseGoCommand(dir string) command {
 	c := newGoCommand(dir)
-	if module, _ := os.ReadFile(filepath.Join(dir, "go.mod")); strings.Contains(string(module), "\ngo 1.26") { //nolint:errcheck // go reports it
+	module, err := os.ReadFile(filepath.Join(dir, "go.mod"))
+	if err == nil && strings.Contains(string(module), "\ngo 1.26") {
 		return c.withEnv("GOEXPERIMENT=nojsonv2")
 	}
 	return c

@@ -3,12 +3,11 @@ package records
 import (
 	"bufio"
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
-
-	"encoding/json/jsontext"
 
 	"weir/problem/learn/dataset/table"
 )

@@ -2,13 +2,12 @@ package records
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-
-	"encoding/json/jsontext"
 
 	"weir/problem/learn/dataset/table"
 )
