@@ -49,6 +49,8 @@ func cosineSimilarity(a, b []float32) float64 {
 // roundTo3Digits rounds to three significant digits, the precision of a sampled estimate. Adding 0
 // turns -0 into 0.
 func roundTo3Digits(v float64) float64 {
-	v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64) // cannot fail on FormatFloat's output
+	var buffer [32]byte // keeps the text off the heap
+	text := strconv.AppendFloat(buffer[:0], v, 'g', 3, 64)
+	v, _ = strconv.ParseFloat(string(text), 64) // cannot fail on AppendFloat's output
 	return v + 0
 }
