@@ -274,8 +274,7 @@ func TestFaultsSayWhereAndWhatWouldBeRight(t *testing.T) {
 			if diff := cmp.Diff(test.want, err.Error()); diff != "" {
 				t.Errorf("(-want +got)\n%s", diff)
 			}
-			var fault *Error
-			if !errors.As(err, &fault) {
+			if _, ok := errors.AsType[*Error](err); !ok {
 				t.Errorf("%T is no *Error", err)
 			}
 		})

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -39,8 +40,7 @@ func ReadFile(path string) ([]byte, error) {
 		f, err = os.Open(path)
 	}
 	if err != nil {
-		var p *os.PathError
-		if errors.As(err, &p) {
+		if p, ok := errors.AsType[*os.PathError](err); ok {
 			err = p.Err
 		}
 		return nil, err
@@ -113,12 +113,7 @@ func hasMisplacedNBSP(n *yaml.Node) bool {
 	if n.Kind == yaml.ScalarNode && !isQuoted(n) {
 		return strings.Trim(n.Value, "\u00a0") != n.Value || strings.Contains(n.Value, ":\u00a0") || strings.Contains(n.Value, "\u00a0#")
 	}
-	for _, c := range n.Content {
-		if hasMisplacedNBSP(c) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n.Content, hasMisplacedNBSP)
 }
 
 // parseDocument parses a text that contains at most one non-empty YAML document.

@@ -487,8 +487,7 @@ func TestOneVerySlowClient(t *testing.T) {
 func TestDivergence(t *testing.T) {
 	r := &rows{}
 	result, err := Run(context.Background(), load(t, "small.yaml", "local.lr=1e30"), Options{Rows: r})
-	var diverged *DivergedError
-	if !errors.As(err, &diverged) {
+	if _, ok := errors.AsType[*DivergedError](err); !ok {
 		t.Fatalf("err = %v", err)
 	}
 	if s := result.Summary; s.StoppedBy != "diverged" || s.Error == "" || len(r.versions) == 0 {

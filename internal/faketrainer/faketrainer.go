@@ -11,6 +11,7 @@ import (
 	"bufio"
 	"encoding/binary"
 	"io"
+	"maps"
 	"os"
 	"syscall"
 	"unsafe"
@@ -82,9 +83,7 @@ func (p *Trainer) Serve() {
 }
 
 func withOverrides(defaults, overrides Message) Message {
-	for name, v := range overrides {
-		defaults[name] = v
-	}
+	maps.Copy(defaults, overrides)
 	return defaults
 }
 
