@@ -4,6 +4,7 @@ WEIR_TESTS=full compares every strategy in both APIs, and tries every refusal.
 """
 
 import copy
+import inspect
 import json
 import os
 import re
@@ -27,6 +28,7 @@ pytest.importorskip("flwr")
 
 from flwr.app import Context, RecordDict
 from flwr.server import Server, SimpleClientManager
+from flwr.serverapp.strategy import Strategy
 
 import weir
 from weir.flower.evaluations import Evaluations
@@ -88,10 +90,20 @@ def run_in_flower(prefix, strategy):
         from flwr.supercore.task_identity import TaskIdentity
 
         TaskIdentity.task_id = TaskIdentity.run_id = TaskIdentity.node_id = 1
+    pushed = {}
+
+    def push(messages):
+        for message in messages:
+            message.metadata.__dict__["_message_id"] = str(id(message))
+            pushed[message.metadata.message_id] = message
+        return list(pushed)
+
     grid = SimpleNamespace(
         run=SimpleNamespace(run_id=1),
         get_node_ids=lambda: list(nodes),
         send_and_receive=lambda messages, timeout=None: [deliver(m) for m in messages],
+        push_messages=push,
+        pull_messages=lambda ids: [deliver(pushed.pop(i)) for i in ids],
     )
     cases[f"{prefix}server_app"](grid, Context(1, 1, {}, RecordDict(), config))
     return json.loads(Path("result.json").read_text())
@@ -162,6 +174,18 @@ def test_own_loop_stops_early(app, command):
     assert_as_in_flower(app, "", "Patient")
     summary = weir.read("run").summary
     assert (summary["versions"], summary["stopped_by"]) == (2, "finished")
+
+
+def test_should_stop_sees_the_model_and_ends_the_run(app):
+    if "should_stop" not in inspect.signature(Strategy.start).parameters:
+        pytest.skip("this Flower has no should_stop")
+    simulate("problem.args.strategy=Stopping")
+    assert_as_in_flower(app, "", "Stopping")
+    summary = weir.read("run").summary
+    assert (summary["versions"], summary["stopped_by"]) == (2, "finished")
+    shutil.rmtree("run")
+    done = simulate("problem.args.strategy=Stopping", *WITH_COPIES)
+    assert "should_stop is not called" in done.stderr
 
 
 @full

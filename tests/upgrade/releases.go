@@ -73,17 +73,22 @@ type build struct {
 
 func (b build) binary() string { return filepath.Join(b.dir, "weir") }
 
+// releasesFlower is the folder of the newest Flower that the releases support. Their packages and their tests' grid
+// fail with a later one. .ci/run --install puts it beside the environment.
+const releasesFlower = "flower-1.42.0"
+
 // commandInDir returns a command that runs in dir, and finds this build as weir and as the Python
 // package. It exports no limit of threads: until 0.4.0 a trainer ignored one, and the threads decide
 // the last digits of a result.
 func (b build) commandInDir(dir string) command {
-	path := []string{b.dir, os.Getenv("PATH")}
+	path, pythonPath := []string{b.dir, os.Getenv("PATH")}, []string{filepath.Join(b.sourceDir, "python")}
 	if b.python != "" {
 		path = slices.Insert(path, 1, filepath.Dir(b.python))
+		pythonPath = append(pythonPath, filepath.Join(b.python, "../../..", releasesFlower))
 	}
 	return command{dir: dir, env: []string{
 		"PATH=" + strings.Join(path, string(os.PathListSeparator)), "WEIR_BINARY=" + b.binary(),
-		"PYTHONPATH=" + filepath.Join(b.sourceDir, "python"),
+		"PYTHONPATH=" + strings.Join(pythonPath, string(os.PathListSeparator)),
 	}}
 }
 

@@ -164,6 +164,17 @@ class Patient(strategies.FedAvg):
         return result
 
 
+class Stopping(strategies.FedAvg):
+    """Has Flower's loop stop early, and writes down what it saw then."""
+
+    def start(self, *args, **named):
+        def should_stop(round, result):
+            Path(f"seen-{round}.json").write_text(str(measure(result.arrays.to_numpy_ndarrays())))
+            return round == 2
+
+        return super().start(*args, should_stop=should_stop, **named)
+
+
 class Twice(strategies.FedAvg):
     """Trains in two phases."""
 

@@ -26,7 +26,7 @@ from flwr.server.compat.grid_client_proxy import compat
 from flwr.server.server import init_defaults, run_fl
 from flwr.server.workflow import DefaultWorkflow
 from flwr.serverapp import ServerApp
-from flwr.serverapp.strategy import Strategy
+from flwr.serverapp.strategy import Strategy, strategy_utils
 
 from weir._protocol.notices import UnsupportedError
 from weir._protocol.seeds import seed_everything
@@ -176,6 +176,9 @@ class HeldServerApp:
             intercept_own_loop(subclass)
         Strategy.__init_subclass__ = classmethod(intercept_own_loop)
         Strategy.start = lambda *args, **named: self._start(_FLOWERS_START, args, named)
+        for module in (strategy_utils, sys.modules[Strategy.__module__]):
+            if hasattr(module, "send_and_receive"):
+                setattr(module, "send_and_receive", _send_and_receive)  # noqa: B010
         Server.fit = lambda server, *args, **named: self._fit(_FLOWERS_FIT, server, *args, **named)
         DefaultWorkflow.__call__ = _refuse_workflow
         flwr.server.server.fit_clients = partial(self._call_proxies, "train")
@@ -237,6 +240,9 @@ class HeldServerApp:
                 f"{name}.start is not run: weir runs the rounds, with the other methods of "
                 f"{name}. Whatever else start does, such as logging or saving, is left out"
             )
+        can_stop = given.get("should_stop") is not None
+        if can_stop and not self._is_live:
+            self.notes.append("should_stop is not called: set stop.target or stop.patience instead")
         optional = dict.fromkeys(("train_config", "evaluate_config", "evaluate_fn", "timeout"))
         values = optional | given | {"self": args[0]}
         strategy = MessageStrategy(values, lambda: NodeGrid(self._project))
@@ -248,7 +254,8 @@ class HeldServerApp:
                 given["evaluate_fn"] = self._wrap_evaluation(live, given["evaluate_fn"])
             return start(*call.args, **call.kwargs)
 
-        loop = Loop(run, start is _FLOWERS_START, strategy.has_own_selection())
+        # should_stop sees the arrays of every round, as a loop of the app's own does.
+        loop = Loop(run, start is _FLOWERS_START and not can_stop, strategy.has_own_selection())
         return self._hold_strategy(strategy, loop, values["timeout"])
 
     def _fit(self, fit: Any, server: Any, num_rounds: int, timeout: float | None = None) -> Any:
@@ -315,6 +322,14 @@ class HeldServerApp:
         ]
         proxies = {proxy.node_id: proxy for proxy, _ in client_instructions}
         return read_legacy_replies(task, self._deliver(messages), proxies)
+
+
+def _send_and_receive(grid: Any, messages: Any, timeout: float) -> list[Any]:
+    """Takes the place of the function with which a newer Flower polls for every reply.
+
+    weir decides when a round is over, so a reply that is missing then never comes.
+    """
+    return list(grid.send_and_receive(messages=messages, timeout=timeout))
 
 
 def _import_simulation() -> Any:
