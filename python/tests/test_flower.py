@@ -179,12 +179,12 @@ def test_own_loop_stops_early(app, command):
 def test_should_stop_sees_the_model_and_ends_the_run(app):
     if "should_stop" not in inspect.signature(Strategy.start).parameters:
         pytest.skip("this Flower has no should_stop")
-    simulate("problem.args.strategy=Stopping")
-    assert_as_in_flower(app, "", "Stopping")
+    simulate("problem.args.strategy=stopping")
+    assert_as_in_flower(app, "", "stopping")
     summary = weir.read("run").summary
     assert (summary["versions"], summary["stopped_by"]) == (2, "finished")
     shutil.rmtree("run")
-    done = simulate("problem.args.strategy=Stopping", *WITH_COPIES)
+    done = simulate("problem.args.strategy=stopping", *WITH_COPIES)
     assert "should_stop is not called" in done.stderr
 
 

@@ -164,17 +164,6 @@ class Patient(strategies.FedAvg):
         return result
 
 
-class Stopping(strategies.FedAvg):
-    """Has Flower's loop stop early, and writes down what it saw then."""
-
-    def start(self, *args, **named):
-        def should_stop(round, result):
-            Path(f"seen-{round}.json").write_text(str(measure(result.arrays.to_numpy_ndarrays())))
-            return round == 2
-
-        return super().start(*args, should_stop=should_stop, **named)
-
-
 class Twice(strategies.FedAvg):
     """Trains in two phases."""
 
@@ -193,6 +182,11 @@ OPTIONS = {
 server_app = ServerApp()
 
 
+def should_stop(round, result):
+    Path(f"seen-{round}.json").write_text(str(measure(result.arrays.to_numpy_ndarrays())))
+    return round == 2
+
+
 @server_app.main()
 def main(grid, context):
     name = context.run_config["strategy"]
@@ -201,6 +195,9 @@ def main(grid, context):
     if name == "secure":
         workflow = DefaultWorkflow(fit_workflow=SecAggPlusWorkflow(3, 2))
         workflow(grid, LegacyContext(context, ServerConfig(1)))
+    stopping = {}
+    if name == "stopping":
+        name, stopping = "FedAvg", {"should_stop": should_stop}
     kind = globals().get(name) or getattr(strategies, name)
     strategy = kind(fraction_train=context.run_config["fraction"], **OPTIONS.get(name, {}))
     strategy.context = context
@@ -210,6 +207,7 @@ def main(grid, context):
         ROUNDS,
         train_config=ConfigRecord({"lr": context.run_config["optimizer.lr"]}),
         evaluate_fn=lambda r, a: MetricRecord({"loss": r + measure(a.to_numpy_ndarrays())}),
+        **stopping,
     )
     save(
         result.arrays.to_numpy_ndarrays(),

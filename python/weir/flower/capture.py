@@ -240,8 +240,7 @@ class HeldServerApp:
                 f"{name}.start is not run: weir runs the rounds, with the other methods of "
                 f"{name}. Whatever else start does, such as logging or saving, is left out"
             )
-        can_stop = given.get("should_stop") is not None
-        if can_stop and not self._is_live:
+        if given.get("should_stop") and not self._is_live:
             self.notes.append("should_stop is not called: set stop.target or stop.patience instead")
         optional = dict.fromkeys(("train_config", "evaluate_config", "evaluate_fn", "timeout"))
         values = optional | given | {"self": args[0]}
@@ -254,8 +253,7 @@ class HeldServerApp:
                 given["evaluate_fn"] = self._wrap_evaluation(live, given["evaluate_fn"])
             return start(*call.args, **call.kwargs)
 
-        # should_stop sees the arrays of every round, as a loop of the app's own does.
-        loop = Loop(run, start is _FLOWERS_START and not can_stop, strategy.has_own_selection())
+        loop = Loop(run, start is _FLOWERS_START, strategy.has_own_selection())
         return self._hold_strategy(strategy, loop, values["timeout"])
 
     def _fit(self, fit: Any, server: Any, num_rounds: int, timeout: float | None = None) -> Any:
