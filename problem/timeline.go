@@ -106,6 +106,17 @@ func (t *Timeline) findEnd() uint64 {
 	return t.First + t.Steps
 }
 
+// ResumeTimeline returns d with the run's timeline if its script has resumed from its own checkpoint, and so begins
+// elsewhere but ends with the run. Otherwise it returns d. run may be nil.
+func (d *Description) ResumeTimeline(run *Timeline) *Description {
+	if d.Timeline == nil || run == nil || d.Timeline.First == run.First || d.Timeline.describeDifference(run) != "" {
+		return d
+	}
+	resumed := *d
+	resumed.Timeline = run
+	return &resumed
+}
+
 // describeDifference explains how t differs from the run's timeline, or returns "". Both may be nil.
 func (t *Timeline) describeDifference(run *Timeline) string {
 	switch {

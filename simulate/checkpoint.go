@@ -68,6 +68,8 @@ type checkpoint[T vec.Float] struct {
 	// Validated says that the clients have evaluated the newest version: gob drops an empty Measured.
 	Validated   bool
 	StartDigest string // problem.Description.StartDigest
+	// Timeline is the one with which the run began. A script that resumes from its own checkpoint states a shorter one.
+	Timeline *problem.Timeline
 
 	flights        []savedFlight[T]
 	pipelines      []savedPipeline[T] // by client
@@ -110,6 +112,9 @@ func (r *run[T]) captureCheckpoint() *checkpoint[T] {
 		Held: r.links.downloadedVersions, Newest: r.modelDirection,
 		Measured: r.clients.clientStatesAtEvaluation, Validated: r.clients.clientStatesAtEvaluation != nil,
 		Toward: map[uint64]selection.Direction[T]{}, bases: map[uint64][]T{},
+	}
+	if semantics.Has(r.replica.Ledger.Rules(), semantics.CountedScripts) {
+		c.Timeline = r.replica.Problem.Timeline
 	}
 	for i, s := range r.clients.clientStates {
 		if s != nil {
@@ -353,6 +358,7 @@ func (r *run[T]) restore(fromScratch bool) error {
 	}
 	var model []byte
 	if err == nil {
+		r.replica.Problem = r.replica.Problem.ResumeTimeline(c.Timeline)
 		model, err = r.readVectors(in, &c)
 	}
 	if err == nil {

@@ -134,7 +134,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		w.heartbeats.lists.Reset()
 		w.heartbeats.expedite()
 		return nil
-	case g.answer.Refused != "" && (w.identity.adoptLegacyDigest(&g.answer) || w.identity.declareOwnDatasetSizes(&g.answer)):
+	case g.answer.Refused != "" && w.identity.retriesAfter(&g.answer):
 		w.heartbeats.expedite()
 		return nil
 	case g.answer.Refused != "":

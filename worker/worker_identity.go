@@ -41,6 +41,25 @@ func (r *runIdentity) adoptLegacyDigest(s *protocol.Sync) bool {
 	return r.problemDigest != before
 }
 
+// adoptTimeline lets a script take part that has resumed from its own checkpoint: it begins later than the run, and ends
+// with it. Before the first version, such a checkpoint is another run's. It reports whether the digest changed.
+func (r *runIdentity) adoptTimeline(s *protocol.Sync) bool {
+	if s.Problem == nil || s.Version == 0 {
+		return false
+	}
+	resumed := r.description.ResumeTimeline(s.Problem.Timeline)
+	if resumed == r.description {
+		return false
+	}
+	r.description, r.problemDigest = resumed, resumed.Digest()
+	return true
+}
+
+// retriesAfter reports whether the worker has changed its account in a way that may end a refusal.
+func (r *runIdentity) retriesAfter(refusal *protocol.Sync) bool {
+	return r.adoptLegacyDigest(refusal) || r.declareOwnDatasetSizes(refusal) || r.adoptTimeline(refusal)
+}
+
 // declareOwnDatasetSizes lets a trainer with its own data take part. Such a trainer knows only the
 // data sizes of its own clients, so its problem may differ from the run's in these sizes alone. It
 // reports whether the worker should retry with the new declaration.
@@ -69,10 +88,17 @@ func (r *runIdentity) explainRefusal(s *protocol.Sync) string {
 			return s.Refused + ": " + differs[0]
 		}
 	}
-	if s.Problem != nil {
-		return s.Refused + ": " + r.description.Difference(s.Problem)
+	if s.Problem == nil {
+		return s.Refused
 	}
-	return s.Refused
+	if why := r.description.Difference(s.Problem); why != "" {
+		return s.Refused + ": " + why
+	}
+	if own, run := r.description.Timeline, s.Problem.Timeline; own != nil && run != nil && own.First != run.First {
+		return fmt.Sprintf("%s: the script's loop begins at %d here, but at %d in the run, which has not trained yet: "+
+			"give every machine the same checkpoint, and start a new run", s.Refused, own.First, run.First)
+	}
+	return s.Refused + ": use the same program everywhere, and start a new run after changing it"
 }
 
 // hashRunDefinition returns mask.Context.Run. A worker takes defaults, the semantics version and a

@@ -31,3 +31,21 @@ func TestRunIdentityDeclaresOwnDatasetSizes(t *testing.T) {
 		t.Error("the hash for masks does not cover the problem")
 	}
 }
+
+func TestAScriptThatBeginsLaterJoinsOnlyARunThatHasTrained(t *testing.T) {
+	describe := func(first, steps uint64) *problem.Description {
+		return &problem.Description{Dim: 2, Timeline: &problem.Timeline{First: first, Steps: steps}}
+	}
+	cfg := &Config{Run: testConfig(t, func(*config.Config) {}), Log: zap.NewNop()}
+	r, refusal := newRunIdentity(cfg, describe(40, 60)), &protocol.Sync{Refused: "no", Problem: describe(0, 100)}
+	if why := r.explainRefusal(refusal); r.retriesAfter(refusal) || !strings.Contains(why, "begins at 40 here, but at 0 in the run") {
+		t.Errorf("another run's checkpoint is accepted, or not explained: %s", why)
+	}
+	refusal.Version = 7
+	if !r.retriesAfter(refusal) || r.problemDigest != refusal.Problem.Digest() || r.retriesAfter(refusal) {
+		t.Error("the run's timeline is not adopted exactly once")
+	}
+	if longer := newRunIdentity(cfg, describe(40, 100)); longer.retriesAfter(refusal) {
+		t.Error("a script that ends later is accepted")
+	}
+}

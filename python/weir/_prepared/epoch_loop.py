@@ -54,7 +54,7 @@ class EpochLoop:
                 raise UnsupportedError(
                     "weir.prepare: the script has ended an epoch without its batches: train on "
                     "`for batch in loader`, with the loader that prepare has returned. To resume, "
-                    "begin later, as with loader.epochs(start, stop)"
+                    "start a new run that begins later, with loader.epochs(start, stop)"
                 )
             loop.require_boundary()
             if self._has_left_epoch and not timeline.has_ended:
