@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"weir/internal/finding"
 	"weir/problem"
 	"weir/record"
 )
@@ -54,6 +55,38 @@ func TestTimesInNamesAndAValidationAtTheStartAreNoDifference(t *testing.T) {
 	baseline.validatesAtStart, baseline.Written["checkpoint-200000"] = false, 9
 	if lines := listDifferences(new(record.Loaded), baseline, run); len(lines) != 2 {
 		t.Errorf("got %q, want a file and the validations", lines)
+	}
+}
+
+func TestTimesOfOtherFormsAreMasked(t *testing.T) {
+	for _, names := range [][2]string{
+		{"Friday_08_January_2027_10h_00m_23s/a.pth", "Friday_08_January_2027_09h_57m_50s/a.pth"},
+		{"Jan08_10-00-23_gpu1/a.pth", "Jan08_09-57-50_gpu1/a.pth"},
+		{"run 10:00:23/a.pth", "run 09:57:50/a.pth"},
+	} {
+		if lines := listFileDifferences(map[string]int64{names[0]: 9}, map[string]int64{names[1]: 9}); len(lines) > 0 {
+			t.Errorf("got %q", lines)
+		}
+	}
+}
+
+func TestAValidationThatTheRunHasLostIsNotTheScriptsDifference(t *testing.T) {
+	baseline := Outcome{Evaluations: make([]map[string]float64, 3), Written: map[string]int64{}}
+	run := Outcome{Evaluations: make([]map[string]float64, 2), Written: map[string]int64{}}
+	l := new(record.Loaded)
+	l.Summary.Findings = []finding.Finding{finding.New(finding.UnrecordedValidation, finding.Evidence{"version": 26})}
+	if lines := listDifferences(l, baseline, run); len(lines) > 0 {
+		t.Errorf("got %q", lines)
+	}
+}
+
+func TestARunThatWasStoppedByHandGetsNoVerdict(t *testing.T) {
+	l, outcome := new(record.Loaded), Outcome{TrainingSeconds: 1}
+	for reason, want := range map[string]string{"by hand": "The run was stopped before", "finished": "The machines did not pay"} {
+		l.Summary.StoppedBy = reason
+		if lines := Compare(l, outcome, outcome); !strings.HasPrefix(lines[len(lines)-1], want) {
+			t.Errorf("%s: got %q", reason, lines)
+		}
 	}
 }
 

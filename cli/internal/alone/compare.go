@@ -11,6 +11,7 @@ import (
 
 	"weir/cli/console"
 	"weir/cli/internal/display"
+	"weir/internal/ending"
 	"weir/record"
 )
 
@@ -55,6 +56,9 @@ func Compare(l *record.Loaded, baseline, run Outcome) []string {
 				lines = append(lines, "  "+line)
 			}
 		}
+	}
+	if reason := ending.Reason(l.Summary.StoppedBy); reason.IsFinal() && !reason.IsComplete() && !reason.HasFailed() {
+		return append(lines, "The run was stopped before the script's end, so this does not show whether the machines pay.")
 	}
 	if baseline.log != "" {
 		lines = append(lines, describeDifferences(listDifferences(l, baseline, run))...)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"weir/cli/internal/display"
+	"weir/internal/finding"
 	"weir/internal/words"
 	"weir/problem"
 	"weir/record"
@@ -19,7 +20,8 @@ func listDifferences(l *record.Loaded, baseline, run Outcome) (lines []string) {
 	lines = listFileDifferences(baseline.Written, run.Written)
 	own, other := len(baseline.Evaluations), len(run.Evaluations)
 	lacksOnlyStart := baseline.validatesAtStart && own == other+1 // a run records no metric of its initial model
-	if own != other && !lacksOnlyStart && len(l.Evaluated) < maxCountedValidations {
+	hasLostSome := other < own && finding.Set(l.Summary.Findings).Has(finding.UnrecordedValidation)
+	if own != other && !lacksOnlyStart && !hasLostSome && len(l.Evaluated) < maxCountedValidations {
 		lines = append(lines, fmt.Sprintf("validations: %d alone, and %d in the run", own, other))
 	}
 	if line := describeRateDifference(l, baseline); line != "" {
@@ -63,8 +65,9 @@ func listFileDifferences(own, other map[string]int64) (lines []string) {
 	return lines
 }
 
-// timePattern matches a date or a time in a file's name, such as 2027-01-05/09-37-08 or 0105_093708.
-var timePattern = regexp.MustCompile(`\d{4}-\d\d-\d\d([T_ /-]\d\d([-:_]\d\d){1,2})?|\d{4,8}[_-][0-2]\d[0-5]\d[0-5]\d`)
+// timePattern matches a date or a time in a file's name, such as 2027-01-05/09-37-08, 0105_093708, 09h_37m_08s or 09:37:08.
+var timePattern = regexp.MustCompile(`\d{4}-\d\d-\d\d([T_ /-]\d\d([-:_]\d\d){1,2})?|\d{4,8}[_-][0-2]\d[0-5]\d[0-5]\d|` +
+	`[0-2]\d(h[_-]?|[:-])[0-5]\d(m[_-]?|[:-])[0-5]\d`)
 
 // maskTimes returns the files under names without times, which differ between any two starts of a script.
 func maskTimes(sizes map[string]int64) map[string]int64 {
