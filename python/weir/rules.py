@@ -164,8 +164,8 @@ class Combiner:
         end = updates["at"] + count * model.nbytes
         if end > len(self._shared):
             self._shared = mmap.mmap(self._memory, end)
-        delta = np.frombuffer(self._shared, model.dtype, count * dim, updates["at"])
-        delta = delta.reshape(count, dim)
+        flat = np.frombuffer(self._shared, model.dtype, count * dim, updates["at"])
+        delta = flat.reshape(count, dim)
         window = _Window(model, delta, updates, self._run.seed + message["version"])
         with_statistics = getattr(self._rule, "with_statistics", None)
         if dim == self._parameter_dim or with_statistics is True:
