@@ -13,6 +13,7 @@ import contextlib
 import gc
 import importlib
 import marshal
+import multiprocessing
 import os
 import runpy
 import select
@@ -67,6 +68,8 @@ def main() -> None:
     """Serves until the standard input ends."""
     # Reserves 3 and 4, so that a trainer's descriptors replace nothing that is in use.
     assert [os.open(os.devnull, os.O_RDONLY) for _ in range(2)] == [3, 4]
+    # From Python 3.14 on, a loader's workers would import the libraries again.
+    multiprocessing.set_start_method("fork")
     gc.disable()
     for module in sys.argv[2:]:
         importlib.import_module(module)

@@ -168,6 +168,42 @@ for count, step in enumerate(weir.prepare(model, optimizer).range(100), 1):
         assert line in ended.stderr
 
 
+WORKERS_SCRIPT = """
+import multiprocessing, torch, weir
+
+class Epochs(torch.utils.data.Dataset):
+    epoch = 0
+    def __len__(self):
+        return 40
+    def __getitem__(self, index):
+        return torch.tensor([float(self.epoch)])
+
+if __name__ == "__main__":
+    multiprocessing.set_start_method("forkserver")
+    data, model = Epochs(), torch.nn.Linear(1, 1)
+    optimizer = torch.optim.SGD(model.parameters(), 0.05)
+    loader = weir.prepare(model, optimizer, torch.utils.data.DataLoader(data, 2, num_workers=1))
+    for epoch in loader.epochs(2):
+        data.epoch = epoch
+        for batch in loader:
+            assert batch.tolist() == [[epoch], [epoch]]
+            optimizer.zero_grad()
+            model(batch).square().mean().backward()
+            optimizer.step()
+"""
+
+
+def test_a_loaders_workers_may_import_the_script_again(tmp_path):
+    """They do so by default from Python 3.14 on. The conformance suite forks them."""
+    (tmp_path / "t.py").write_text(WORKERS_SCRIPT)
+    problem = {"kind": "program", "command": [sys.executable, "t.py"], "prepared": True}
+    (tmp_path / "t.yaml").write_text(json.dumps({"problem": problem, "clients": {"count": 1}}))
+    ended = run_weir(tmp_path, "sim", "t.yaml", "--out=run")
+    assert ended.returncode == 0, ended.stderr
+    summary = weir.read(tmp_path / "run").summary
+    assert summary["steps"] == 40 and not summary.get("findings")
+
+
 @full
 def test_a_log_by_the_batch_runs_in_epochs_of_any_length(tmp_path):
     source = """
