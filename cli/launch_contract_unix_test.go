@@ -21,6 +21,7 @@ import (
 	"weir/cli/internal/launch"
 	"weir/config"
 	"weir/internal/suite"
+	"weir/trainer"
 )
 
 // The contract of launch.Backend, with scripted answers of ssh, Slurm and kubectl, in virtual time. Only the
@@ -377,6 +378,29 @@ func TestAPauseNamesTheWorkersThatLostARound(t *testing.T) {
 	r.start()
 	if r.require(r.openBackend().Pause(r.Context())); said.Len() > 0 {
 		t.Errorf("the next pause said %q", &said)
+	}
+}
+
+func TestAPauseAdvisesNoLongerWaitForAStuckScript(t *testing.T) {
+	t.Parallel()
+	r := newContractRun(t, contractKinds[0])
+	var said strings.Builder
+	r.term.Err = &said
+	r.start()
+	r.launch.IsFromRun = true
+	r.require(r.launch.Save())
+	for _, w := range r.launch.Plan.Workers {
+		r.require(os.WriteFile(r.cluster.locateState(w.ID)+".log", []byte("drain timed out before all rounds were finished\n"), 0o600))
+	}
+	logs := filepath.Join(r.cluster.locateState("worker-1"), "trainers")
+	r.require(os.MkdirAll(logs, 0o700))
+	for client := range r.launch.Plan.Workers[1].Clients.All() {
+		file := filepath.Join(logs, fmt.Sprint(client, trainer.StuckSuffix))
+		r.require(os.WriteFile(file, []byte("train.py:7: NameError: name 'los' is not defined\n"), 0o600))
+	}
+	r.require(r.openBackend().Pause(r.Context()))
+	if !strings.Contains(said.String(), "warning: worker-0 stopped within a round") {
+		t.Errorf("only the scripts of worker-1 are stuck, but the pause said %q", &said)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"weir/cli/console"
+	"weir/config"
 	"weir/coordinator/web"
 	"weir/internal/finding"
 	"weir/trainer"
@@ -18,6 +19,23 @@ func hasRetried(s *web.Status) bool {
 	return isFailing || finding.Set(s.Findings).Has(finding.Retrying)
 }
 
+// readStuckErrors returns the error of each script of a worker, or nil unless all of them are stuck.
+func readStuckErrors(ctx context.Context, b Backend, w config.Worker) []string {
+	var out LimitedBuffer
+	err := b.RunInWorkerFolder(ctx, w.ID, &out, "cat trainers/*"+trainer.StuckSuffix+" 2>/dev/null; true")
+	failures := slices.Collect(strings.Lines(string(out)))
+	if err != nil || len(failures) < w.Clients.Len() {
+		return nil
+	}
+	return failures
+}
+
+// IsWorkerStuck reports whether all scripts of a worker fail again and again without training.
+func (l *Launch) IsWorkerStuck(ctx context.Context, b Backend, id string) bool {
+	i := slices.IndexFunc(l.Plan.Workers, func(w config.Worker) bool { return w.ID == id })
+	return l.IsFromRun && i >= 0 && readStuckErrors(ctx, b, l.Plan.Workers[i]) != nil
+}
+
 // findCommonError returns the error at which the scripts of all present workers are stuck, or "".
 func (l *Launch) findCommonError(ctx context.Context, b Backend, s *web.Status) (common string) {
 	if !l.IsFromRun || l.IsPrivate || s.Stopped != "" {
@@ -27,10 +45,8 @@ func (l *Launch) findCommonError(ctx context.Context, b Backend, s *web.Status) 
 		if !HasJoined(s, w.ID) {
 			continue
 		}
-		var out LimitedBuffer
-		err := b.RunInWorkerFolder(ctx, w.ID, &out, "cat trainers/*"+trainer.StuckSuffix+" 2>/dev/null; true")
-		failures := slices.Collect(strings.Lines(string(out)))
-		if err != nil || len(failures) < w.Clients.Len() {
+		failures := readStuckErrors(ctx, b, w)
+		if failures == nil {
 			return ""
 		}
 		for _, failure := range failures {
