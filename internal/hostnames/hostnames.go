@@ -33,6 +33,9 @@ var (
 	numberPattern = regexp.MustCompile(`\d+`)
 )
 
+// sitePattern matches the sites of which a finding speaks, but no name such as site-packages or site.yaml.
+var sitePattern = regexp.MustCompile(`\b(a|some|other) site(s?(?:[ ,;']|$))`)
+
 // Replace returns one of weir's sentences with machines in place of clients and workers. Paths and commands stay.
 func (n Names) Replace(text string) string {
 	if len(n.Clients) == 0 {
@@ -81,9 +84,16 @@ func (n Names) ReplaceInFinding(f finding.Finding) finding.Finding {
 	}
 	text := f.String()
 	if before, after, isQuoted := strings.Cut(text, f.Quote); isQuoted && f.Quote != "" {
-		f.Text = n.Replace(before) + f.Quote + n.Replace(after)
+		f.Text = n.replaceInSentence(before) + f.Quote + n.replaceInSentence(after)
 	} else {
-		f.Text = n.Replace(text)
+		f.Text = n.replaceInSentence(text)
 	}
 	return f
+}
+
+func (n Names) replaceInSentence(text string) string {
+	if len(n.Clients) == 0 {
+		return text
+	}
+	return n.Replace(sitePattern.ReplaceAllString(text, "$1 machine$2"))
 }

@@ -36,6 +36,19 @@ func TestAnAbsentMachineIsNamedOnce(t *testing.T) {
 	}
 }
 
+func TestAFindingCallsSitesMachines(t *testing.T) {
+	for text, want := range map[string]string{
+		"3 of 9 versions were made without some sites; absent: client 0": "3 of 9 versions were made without some machines; absent: gpu1",
+		"2 evaluations lack a site, and have the other sites' data":      "2 evaluations lack a machine, and have the other machines' data",
+		"a site-packages folder has a site.yaml":                         "a site-packages folder has a site.yaml",
+	} {
+		f := finding.Finding{Kind: finding.AbsentSites, Text: text}
+		if got := names.ReplaceInFinding(f).Text; got != want || (Names{}).ReplaceInFinding(f).Text != text {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestAQuoteKeepsItsWords(t *testing.T) {
 	f := finding.New(finding.ScriptCrashed, finding.Evidence{"count": 2}).Of(0).Quoting("failed: no client 1")
 	named := names.ReplaceInFinding(f)
