@@ -37,9 +37,13 @@ func TestTCPLinkFailsDuringCatchUp(t *testing.T) {
 			c.commitEntries(leader, 400, "missed")
 			requireNoError(t, s.SnapshotKeepingLog())
 			c.commitEntries(leader, 400, "missed")
+			// Only one connection loses its answers. If the leader gives it up early, as after a failed heartbeat,
+			// the follower can get the remaining entries only through a connection that answers.
+			findMuteConn := sync.OnceValue(func() int { return c.countEntryConns(behind) })
 			dropsAnswer := func(from string, isEntryConn bool, _ []byte) bool {
 				n := c.node(behind)
-				return from == behind && isEntryConn && n != nil && n.server.raft.LastIndex() > 600
+				isDue := from == behind && isEntryConn && n != nil && n.server.raft.LastIndex() > 600
+				return isDue && findMuteConn() == c.countEntryConns(behind)
 			}
 			c.dropsBytes.Store(&dropsAnswer)
 			c.start(behind)
