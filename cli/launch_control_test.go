@@ -3,11 +3,14 @@ package cli
 import (
 	"errors"
 	"io"
+	"os"
 	"strings"
 	"testing"
 
 	"weir/cli/console"
 	"weir/cli/internal/launch"
+	"weir/cli/internal/runfolder"
+	"weir/config"
 	"weir/internal/ending"
 	"weir/internal/finding"
 	"weir/record"
@@ -30,6 +33,33 @@ func TestAFailedStartDoesNotSeemToUndoAnUpdate(t *testing.T) {
 	err := explainUndoneStart(l, &launch.UndoneError{Cause: cause})
 	if text := err.Error(); !errors.Is(err, cause) || strings.Contains(text, "undone") || !strings.Contains(text, "has the new code") {
 		t.Error(text)
+	}
+}
+
+func TestAnUpdateNamesAnEditThatUndoesTheLastOne(t *testing.T) {
+	t.Chdir(t.TempDir())
+	l, results := &launch.Launch{Dir: t.TempDir()}, t.TempDir()
+	cfg, err := config.New("problem.kind=program", "problem.command=[python3, train.py]", "clients.count=2")
+	if err == nil {
+		err = os.WriteFile("train.py", []byte("loss = 1\n"), 0o600)
+	}
+	if err == nil {
+		err = errors.Join(runfolder.RecordClusterCode(t.Context(), results, cfg, false, nil), copyCodeRecord(results, l.Dir))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, update := range []struct{ code, want string }{
+		{"los = 1\n", "train.py changed after version 0"},
+		{"loss = 1\n", "train.py changed back to an earlier state"},
+		{"loss = 1\n", "no source file has changed"},
+	} {
+		if err := os.WriteFile("train.py", []byte(update.code), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if notice, err := recordUpdatedCode(t.Context(), l, cfg, results); err != nil || !strings.HasPrefix(notice, update.want) {
+			t.Errorf("got %q, want %q: %v", notice, update.want, err)
+		}
 	}
 }
 

@@ -65,9 +65,8 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 		if err := b.Update(ctx, project); err != nil {
 			return err
 		}
-		notice := "no source file has changed"
-		err = runfolder.RecordClusterCode(ctx, results, cfg, true, func(change string) { notice = change })
-		if err = cmp.Or(err, copyCodeRecord(results, l.Dir)); err != nil {
+		notice, err := recordUpdatedCode(ctx, l, cfg, results)
+		if err != nil {
 			return err
 		}
 		kept := "the run keeps its config"
@@ -81,6 +80,17 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 		warnOfIgnoredKeys(term, l, cfg)
 		return startLaunch(ctx, term, l, b)
 	})
+}
+
+// recordUpdatedCode records the code that an update has sent, and says how it differs from the launch's last code.
+func recordUpdatedCode(ctx context.Context, l *launch.Launch, cfg config.Config, results string) (notice string, err error) {
+	notice = "no source file has changed"
+	// The record drops code that has made no version, so it shows no change after a mistake has been undone.
+	if edited := listUnsentEdits(l, cfg); len(edited) > 0 {
+		notice = display.ReplaceUnprintable(words.ShortList(edited)) + " changed back to an earlier state"
+	}
+	err = runfolder.RecordClusterCode(ctx, results, cfg, true, func(change string) { notice = change })
+	return notice, cmp.Or(err, copyCodeRecord(results, l.Dir))
 }
 
 // loadConfig returns the launch's config with the new stop conditions.
@@ -198,15 +208,20 @@ func warnOfUnsentEdits(term console.Terminal, l *launch.Launch) {
 		return
 	}
 	warnOfIgnoredKeys(term, l, cfg)
-	code, err := record.ReadCode(l.Dir)
-	if err != nil || len(code.Revisions) == 0 {
-		return
-	}
-	sources := record.ListPrograms(cfg).HashAgain(code.Newest().Sources)
-	if edited := sources.ListChanged(code.Newest().Sources); len(edited) > 0 {
+	if edited := listUnsentEdits(l, cfg); len(edited) > 0 {
 		fmt.Fprintf(term.Err, "weir: the launch lacks your edits of %s; once it has failed or is paused, %s sends them\n",
 			display.ReplaceUnprintable(words.ShortList(edited)), l.FormatCommand("update"))
 	}
+}
+
+// listUnsentEdits returns the source files that differ from those which the launch has sent last.
+func listUnsentEdits(l *launch.Launch, cfg config.Config) []string {
+	code, err := record.ReadCode(l.Dir)
+	if err != nil || len(code.Revisions) == 0 {
+		return nil
+	}
+	sent := code.Newest().Sources
+	return record.ListPrograms(cfg).HashAgain(sent).ListChanged(sent)
 }
 
 func copyCodeRecord(from, to string) error {
