@@ -245,7 +245,7 @@ func (c *launchFetchCmd) fetchResultsLocked(
 func collectFetched(term console.Terminal, l *launch.Launch, out string, stage launch.Stage) error {
 	incoming := filepath.Join(out, incomingFolder)
 	late, err := l.Plan.SettleStates(incoming)
-	if len(late) > 0 && stage == launch.Finished {
+	if len(late) > 0 && stage == launch.Finished && !l.IsFromRun { // the result of weir run is the script's files
 		fmt.Fprintf(term.Err, "weir: warning: %s missed the end of the run, so clients/ has the states of the last rounds there\n",
 			words.ShortList(late))
 	}

@@ -165,7 +165,7 @@ func (l *Launch) withNamedLock(ctx context.Context, term console.Terminal, name 
 		}
 		lock, err := dirlock.Lock(l.JoinPath("locks", name))
 		if errors.Is(err, dirlock.ErrLocked) {
-			notes.PrintNew("waiting for another command on " + l.Dir)
+			notes.PrintNew("waiting until another weir command has finished with " + l.Dir)
 			return false, nil
 		} else if err != nil {
 			return false, err

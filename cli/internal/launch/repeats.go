@@ -77,7 +77,8 @@ func (l *Launch) ReadEarlierFindings() EarlierFindings {
 		return nil
 	}
 	summary, _, err := record.ReadSummary(dir)
-	if err != nil || ending.Reason(summary.StoppedBy).IsFinal() {
+	// After an error, an update continues the run as it does after a pause.
+	if err != nil || ending.Reason(summary.StoppedBy).IsFinal() && summary.StoppedBy != ending.Error {
 		return nil
 	}
 	return summary.ListFindings()

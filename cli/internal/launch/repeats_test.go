@@ -1,12 +1,16 @@
 package launch
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	"weir/cli/console"
+	"weir/internal/ending"
 	"weir/internal/finding"
+	"weir/internal/json"
+	"weir/record"
 )
 
 func TestATracebackIsPrintedOnce(t *testing.T) {
@@ -44,6 +48,22 @@ func TestOnlyFurtherFailuresAreNews(t *testing.T) {
 	earlier := EarlierFindings{crashed(2), failed(2, 20)}
 	if !earlier.Has(crashed(2)) || !earlier.Has(failed(2, 90)) || earlier.Has(crashed(3)) || earlier.Has(failed(3, 20)) {
 		t.Error("a finding counts as news by something else than its failures")
+	}
+}
+
+func TestTheWarningsOfARunThatCanContinueAreNoNews(t *testing.T) {
+	for reason, want := range map[string]int{"": 1, ending.Error: 1, ending.Scripts: 0} {
+		l, results := &Launch{Dir: t.TempDir(), Spec: Spec{MaxClients: 1}}, t.TempDir()
+		summary := record.Summary{StoppedBy: reason}
+		summary.AddFindings(finding.NewNote("old"))
+		text, err := json.Marshal(summary)
+		if err = errors.Join(err, l.RecordResults(Results{Dir: results})); err != nil {
+			t.Fatal(err)
+		}
+		writeTestFiles(t, results, map[string]string{"summary.json": string(text)})
+		if got := l.ReadEarlierFindings(); len(got) != want {
+			t.Errorf("stopped by %q, the earlier findings are %v", reason, got)
+		}
 	}
 }
 

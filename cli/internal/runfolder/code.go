@@ -62,7 +62,8 @@ func recordResumedCode(dir string, r record.Revision, notify func(string)) error
 		return err
 	}
 	if changes := after.DescribeChanges(); changes != nil && after.Newest().AfterVersion == r.AfterVersion {
-		notify(display.ReplaceUnprintable(changes[len(changes)-1]) + ": the new code makes all later versions, and replaces any that the run had")
+		notify(display.ReplaceUnprintable(changes[len(changes)-1]) +
+			": the new code makes all later versions, and if the run had some already, it makes them again")
 	}
 	return after.Write(dir)
 }
