@@ -238,7 +238,9 @@ func (s *backend) Pause(ctx context.Context) error {
 		return err
 	}
 	// A stuck script has taken no step in its round, and no longer wait would end that round.
-	hasLostSteps := func(p processState) bool { return logline.DrainTimedOut.IsIn(p.logEnd) && !s.IsWorkerStuck(ctx, s, p.ID) }
+	hasLostSteps := func(p processState) bool {
+		return logline.DrainTimedOut.IsIn(p.logEnd) && !s.IsWorkerStuck(ctx, s, p.ID)
+	}
 	if late := h.inspectProcesses(ctx, selectRole(alive, workerRole)).selectProcesses(hasLostSteps); len(late) > 0 {
 		fmt.Fprintf(s.term.Err, "weir: warning: %s stopped within a round, whose steps may be lost: "+
 			"to make later pauses wait longer, continue with %s --drain TIME\n", words.ShortList(listIDs(late)), s.FormatCommand("start"))
