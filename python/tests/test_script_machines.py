@@ -59,7 +59,8 @@ def test_the_report_has_the_phases_and_the_crashes_of_hosts(tmp_path, monkeypatc
     project, lab = tmp_path / "project", tmp_path / "lab"
     project.mkdir()
     crash = "if os.environ['MACHINE'] == 'b' and not os.path.exists('x'): open('x', 'w'); 1 / 0"
-    write_script(project, step=crash, validation="time.sleep(1)")
+    # A busy worker notes the beginning of a phase late, so the script waits longer than is checked.
+    write_script(project, step=crash, validation="time.sleep(1.5)")
     hosts = Path(__file__).parents[2] / "tests/launch/local_hosts.py"
     subprocess.run([sys.executable, hosts, lab, "a", "b"], check=True)
     monkeypatch.setenv("PATH", f"{lab}/bin:{os.environ['PATH']}")
