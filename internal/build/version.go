@@ -5,7 +5,7 @@ import "runtime/debug"
 
 // Number is the version of this source tree, in a form that Python accepts too. A test in docs
 // compares it with the Python package, the changelog and docs/compatibility.md.
-const Number = "0.9.0.dev0"
+const Number = "0.10.0.dev0"
 
 // Version returns the version number, and the commit if the binary was built in a repository.
 func Version() string {

@@ -14,7 +14,7 @@ from tiers import find_tool, full
 
 import weir
 
-PAGE = Path(__file__).parents[2] / "docs/compatibility.md"
+PAGE = Path(__file__).parents[2] / "docs/install.md"
 STEPS, VERSIONS = 4, 3
 
 

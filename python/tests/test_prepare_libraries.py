@@ -1,7 +1,7 @@
 """Pins the private parts of transformers and Lightning that `prepare` relies on.
 
 A failure means that the library has changed: adapt weir/_prepared, run the cells
-`composed/prepare-*` of the conformance suite, and update docs/compatibility.md.
+`composed/prepare-*` of the conformance suite, and update docs/install.md.
 """
 
 import inspect

@@ -27,7 +27,7 @@ from weir.running import serve, simulate
 from weir.selection import Clients
 from weir.trainer import Client, Report, Round, Run, Trainer, batches
 
-__version__ = "0.9.0.dev0"
+__version__ = "0.10.0.dev0"
 
 TrainResult = Report
 """The result of one round of local training: an alias of `Report`."""

@@ -47,7 +47,7 @@ def require_known_trainer(trainer: Any) -> None:
         if method is None or not set(parameters) <= inspect.signature(method).parameters.keys():
             raise UnsupportedError(
                 f"weir.hf.prepare does not know the Trainer of transformers "
-                f"{transformers.__version__}: install a version that docs/compatibility.md names, "
+                f"{transformers.__version__}: install a version that docs/install.md names, "
                 "or use weir.hf.Callback"
             )
     args = trainer.args

@@ -52,7 +52,7 @@ class TimelineHooks:
         except AttributeError as error:
             raise UnsupportedError(
                 f"weir.lightning.prepare does not know this version of Lightning ({error}): "
-                f"install one that docs/compatibility.md names, or {_USE_CALLBACK}"
+                f"install one that docs/install.md names, or {_USE_CALLBACK}"
             ) from error
         if trainer.world_size > 1:
             raise UnsupportedError(
