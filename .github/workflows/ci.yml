@@ -38,7 +38,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the upgrade step builds the releases from their commits
+          fetch-depth: 0 # the upgrade step reads the newest release's commit
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod

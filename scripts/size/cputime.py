@@ -66,8 +66,6 @@ def extract_release(release: str) -> Path:
 @functools.cache
 def build_program(program: str, release: str, folder: Path) -> Path:
     """Builds a program of a release, or of this tree if the release is empty."""
-    if release and (built := TOOLS / "releases" / COMMITS[release] / Path(program).name).exists():
-        return built  # by tests/upgrade
     binary = folder / (Path(program).name + release)
     command = ["go", "build", "-buildvcs=false", "-o", str(binary), f"./{program}"]
     subprocess.run(command, cwd=extract_release(release) if release else ROOT, check=True)

@@ -14,43 +14,41 @@ var allowListText string
 // allowList has the items that may differ, by the name of their check.
 type allowList map[string][]string
 
-// lenientReleases may also differ in their wording, or because a later release contradicts them.
-var lenientReleases = []string{"0.1.0", "0.2.0", "0.3.0"}
-
 // parseAllowed reads the format that the head of allowed.txt describes.
-func parseAllowed(text, newest string) (allowList, error) {
-	allowed, category := allowList{}, ""
+func parseAllowed(text, changelog string) (allowList, error) {
+	allowed, hasReason := allowList{}, false
 	for i, line := range strings.Split(text, "\n") {
 		fail := func(message string) error { return fmt.Errorf("allowed.txt:%d: %s", i+1, message) }
 		words := strings.Fields(line)
 		switch {
 		case len(words) == 0:
-			category = ""
+			hasReason = false
 		case strings.HasPrefix(line, "#"):
 		case !strings.HasPrefix(line, " "):
-			category = strings.TrimSuffix(words[0], ":")
-			if !slices.Contains([]string{"wording", "corrected", "superseded", "extended"}, category) || len(words) < 2 {
-				return nil, fail("want wording:, corrected:, superseded: or extended:, and the reason")
+			category, reason, _ := strings.Cut(line, ": ")
+			if category != "changelog" && category != "undocumented" {
+				return nil, fail("want changelog: or undocumented:, and the reason")
 			}
-		case category == "" || len(words) < 2:
+			if category == "changelog" && !strings.Contains(findNextUpgradeSteps(changelog), "\n* "+reason) {
+				return nil, fail("no upgrade step of the next version in CHANGELOG.md begins with these words")
+			}
+			hasReason = true
+		case !hasReason || len(words) < 2:
 			return nil, fail("want the name of a check and its items, below a reason")
-		case category == "superseded" && strings.HasPrefix(words[0], newest+"/"):
-			return nil, fail("no release has superseded " + newest)
-		case strings.Contains(words[0], "/api/") && category != "superseded":
-			return nil, fail("a name or signature of a release must stay: add the new one beside it")
-		case strings.Contains(words[0], "*"):
-			return nil, fail("no difference is allowed for a whole group: name each config")
-		case category == "extended" && !strings.Contains(words[0], "/script/"):
-			return nil, fail("only a message that a testscript compares may list further values")
-		case category != "corrected" && category != "extended" && !slices.Contains(lenientReleases, strings.Split(words[0], "/")[0]):
-			return nil, fail("from release 0.4.0 on, only a corrected wrong result may differ")
-		case strings.Contains(words[0], "/new/") && !strings.HasPrefix(words[0], newest+"/") && words[1] != "refused":
-			return nil, fail("new runs are compared only with " + newest + ": remove the entry")
+		case strings.HasPrefix(words[0], "stored/"):
+			return nil, fail("what a release has stored must open")
 		default:
 			allowed[words[0]] = append(allowed[words[0]], words[1:]...)
 		}
 	}
 	return allowed, nil
+}
+
+// findNextUpgradeSteps returns the first section "Action needed" of the changelog.
+func findNextUpgradeSteps(changelog string) string {
+	_, steps, _ := strings.Cut(changelog, "### Action needed")
+	steps, _, _ = strings.Cut(steps, "\n#")
+	return steps
 }
 
 // requireKnownChecks fails for an entry whose check does not exist.
@@ -67,7 +65,7 @@ func (a allowList) requireKnownChecks(checks []check) error {
 // that did not occur.
 func (a allowList) findFailures(check string, differences []difference) (failures []string) {
 	for _, d := range differences {
-		if !d.skipped && !slices.Contains(a[check], d.item) {
+		if !slices.Contains(a[check], d.item) {
 			failures = append(failures, d.item+": "+d.detail)
 		}
 	}

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"go/importer"
 	"go/token"
 	"go/types"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -18,39 +16,45 @@ import (
 	"golang.org/x/exp/apidiff"
 )
 
-func (p *releasePair) apiChecks() []check {
+// comparison has the newest release and today's build.
+type comparison struct {
+	release release
+	old     build // it has no binary
+	today   build
+}
+
+func (p comparison) listAPIChecks() []check {
 	return []check{
 		{name: "api/go", run: p.compareGoAPI},
 		{name: "api/python", needsPython: true, run: p.comparePythonAPI},
+		{name: "api/commands", run: p.compareCommands},
+		{name: "api/keys", run: p.compareKeys},
+		{name: "api/configs", run: p.loadShippedConfigs},
 		{name: "api/module", slow: true, run: p.testModule},
 	}
 }
 
 // compareGoAPI runs apidiff over the packages that the release's own page calls public, and over
 // the types of other packages that their users can reach.
-func (p *releasePair) compareGoAPI(ctx context.Context, _ string) ([]difference, error) {
+func (p comparison) compareGoAPI(ctx context.Context, _ string) ([]difference, error) {
 	page, err := os.ReadFile(filepath.Join(p.old.sourceDir, releasesPage))
 	if err != nil {
 		return nil, err
 	}
 	_, section, _ := strings.Cut(string(page), "## Go packages")
-	_, table, _ := strings.Cut(section, "\n|")
-	table, _, _ = strings.Cut(table, "\n\n")
+	section, _, _ = strings.Cut(section, "\n## ")
 	var public []string
-	for _, link := range regexp.MustCompile(`\]\(\.\./([\w/]+)\)`).FindAllStringSubmatch(table, -1) {
+	for _, link := range regexp.MustCompile(`\]\(\.\./(\w+)\)`).FindAllStringSubmatch(section, -1) {
 		public = append(public, "weir/"+link[1])
 	}
 	if len(public) == 0 {
-		return nil, errors.New("the release's " + releasesPage + " has no table of Go packages")
+		return nil, errors.New("the release's " + releasesPage + " lists no Go packages")
 	}
-	old, err := newImporter(ctx, newReleaseGoCommand(p.old.sourceDir), public, releaseBuildFlags...)
+	libraries, err := newLibraryImporter(ctx, p.today.sourceDir, public)
 	if err != nil {
 		return nil, err
 	}
-	today, err := newImporter(ctx, newGoCommand(p.current.sourceDir), public)
-	if err != nil {
-		return nil, err
-	}
+	old, today := newSourceImporter(p.old.sourceDir, libraries), newSourceImporter(p.today.sourceDir, libraries)
 	differences, err := diffPackages(old, today, public)
 	if err != nil {
 		return nil, err
@@ -83,24 +87,6 @@ func findUnnameableTypes(today types.Importer, public []string) (leaks []differe
 		}
 	}
 	return leaks, nil
-}
-
-// newImporter compiles the packages of a module, and returns an importer of them and their imports.
-func newImporter(ctx context.Context, module command, packages []string, buildFlags ...string) (types.Importer, error) {
-	args := slices.Concat([]string{"list", "-e", "-export", "-deps", "-buildvcs=false", "-f", "{{.ImportPath}} {{.Export}}"},
-		buildFlags, packages)
-	out, err := module.output(ctx, "go", args...)
-	exports := map[string]string{}
-	for line := range strings.Lines(out) {
-		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		exports[path] = file
-	}
-	return importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
-		if exports[path] == "" {
-			return nil, errors.New("the package is missing or does not compile")
-		}
-		return os.Open(exports[path])
-	}), err
 }
 
 // apidiffNamePattern finds the top-level name in a message of apidiff, such as "(*Run).Close:
@@ -199,12 +185,12 @@ func (r publiclyReachableTypes) visitExported(method *types.Func) {
 }
 
 // comparePythonAPI has python_api.py describe the release's package, and compare today's with it.
-func (p *releasePair) comparePythonAPI(ctx context.Context, dir string) (differences []difference, err error) {
-	script := filepath.Join(p.current.sourceDir, "tests", "upgrade", "python_api.py")
+func (p comparison) comparePythonAPI(ctx context.Context, dir string) (differences []difference, err error) {
+	script := filepath.Join(p.today.sourceDir, "tests", "upgrade", "python_api.py")
 	if _, err := p.old.commandInDir(dir).output(ctx, p.old.python, script, "describe", "api.json"); err != nil {
 		return nil, err
 	}
-	out, err := p.current.commandInDir(dir).output(ctx, p.current.python, script, "compare", "api.json")
+	out, err := p.today.commandInDir(dir).output(ctx, p.today.python, script, "compare", "api.json")
 	for line := range strings.Lines(out) {
 		item, detail, _ := strings.Cut(strings.TrimSpace(line), ": ")
 		differences = append(differences, difference{item: item, detail: detail})
@@ -213,16 +199,16 @@ func (p *releasePair) comparePythonAPI(ctx context.Context, dir string) (differe
 }
 
 // testModule runs the tests of the release's examples/extend, with today's tree as its weir.
-func (p *releasePair) testModule(ctx context.Context, dir string) ([]difference, error) {
-	if err := p.extract(ctx, dir, "examples/extend"); err != nil {
+func (p comparison) testModule(ctx context.Context, dir string) ([]difference, error) {
+	if err := p.release.extract(ctx, dir, "examples/extend"); err != nil {
 		return nil, err
 	}
 	module := command{dir: filepath.Join(dir, "examples", "extend"), timeout: buildTimeout}
-	if _, err := module.output(ctx, "go", "mod", "edit", "-replace", "weir="+p.current.sourceDir); err != nil {
+	if _, err := module.output(ctx, "go", "mod", "edit", "-replace", "weir="+p.today.sourceDir); err != nil {
 		return nil, err
 	}
 	// Today's weir may need other libraries, which its users add with go mod tidy.
-	sums, err := os.ReadFile(filepath.Join(p.current.sourceDir, "go.sum"))
+	sums, err := os.ReadFile(filepath.Join(p.today.sourceDir, "go.sum"))
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -17,15 +16,14 @@ import (
 // The timeouts are generous: only a hung process reaches them, even on a busy machine.
 const (
 	commandTimeout = 10 * time.Minute
-	buildTimeout   = 30 * time.Minute // also limits one test file
-	pollInterval   = 50 * time.Millisecond
+	buildTimeout   = 30 * time.Minute
 )
 
 // command holds the folder and environment for programs. Each runs in its own process group.
 type command struct {
 	dir     string
 	env     []string      // added to this process's environment
-	timeout time.Duration // limits the output method; commandTimeout by default
+	timeout time.Duration // commandTimeout by default
 }
 
 func (c command) withEnv(env ...string) command {
@@ -56,76 +54,27 @@ func (c command) output(ctx context.Context, name string, args ...string) (strin
 	return stdout.String(), nil
 }
 
-// process is a program that runs in the background.
-type process struct {
-	cmd     *exec.Cmd
-	logPath string
-	done    chan struct{}
-	err     error // valid once done is closed
-}
-
-// start starts a program, whose output is appended to the file log in the command's folder.
-func (c command) start(ctx context.Context, log, name string, args ...string) (*process, error) {
-	p := &process{cmd: c.prepare(ctx, name, args...), logPath: filepath.Join(c.dir, log), done: make(chan struct{})}
-	file, err := os.OpenFile(p.logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o666)
+// runScript runs a shell script with its output in the file program.log, and then ends the processes that it has left.
+// A pipe in place of that file would stay open for as long as any of them runs.
+func (c command) runScript(ctx context.Context, script string) error {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.timeout, commandTimeout))
+	defer cancel()
+	log, err := os.Create(filepath.Join(c.dir, "program.log"))
 	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	p.cmd.Stdout, p.cmd.Stderr = file, file
-	if err := p.cmd.Start(); err != nil {
-		return nil, err
-	}
-	go func() {
-		p.err = p.cmd.Wait()
-		close(p.done)
-	}()
-	return p, nil
-}
-
-func (p *process) hasExited() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
-}
-
-// exitError describes the exit of a process that should still run, or should have succeeded.
-func (p *process) exitError() error {
-	text, _ := os.ReadFile(p.logPath) //nolint:errcheck // then it printed nothing
-	return fmt.Errorf("%s: %s\n%s", filepath.Base(p.logPath), p.cmd.ProcessState, lastLines(string(text), 4))
-}
-
-// wait waits for the process to exit, with any status.
-func (p *process) wait(ctx context.Context) error {
-	return poll(ctx, "the exit of "+p.cmd.String(), func() (bool, error) { return p.hasExited(), nil })
-}
-
-// terminate sends SIGTERM, and waits for the exit.
-func (p *process) terminate(ctx context.Context) error {
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
-	return p.wait(ctx)
-}
-
-func (p *process) kill() {
-	if !p.hasExited() {
-		_ = p.cmd.Cancel() //nolint:errcheck // it may just have exited
+	defer log.Close()
+	cmd := c.prepare(ctx, "bash", "-c", script)
+	cmd.Stdout, cmd.Stderr = log, log
+	if err := cmd.Start(); err != nil {
+		return err
 	}
-	<-p.done
-}
-
-// poll waits until the condition holds or fails.
-func poll(ctx context.Context, what string, condition func() (bool, error)) error {
-	for deadline := time.Now().Add(commandTimeout); time.Now().Before(deadline); time.Sleep(pollInterval) {
-		if ok, err := condition(); ok || err != nil || ctx.Err() != nil {
-			return cmp.Or(ctx.Err(), err)
-		}
+	defer cmd.Cancel() //nolint:errcheck // most scripts leave no process
+	if err := cmd.Wait(); err != nil {
+		text, _ := os.ReadFile(log.Name()) //nolint:errcheck // then it printed nothing
+		return fmt.Errorf("%w\n%s", cmp.Or(ctx.Err(), err), lastLines(string(text), 8))
 	}
-	return fmt.Errorf("waited %v for %s", commandTimeout, what)
+	return nil
 }
 
 func lastLines(text string, n int) string {

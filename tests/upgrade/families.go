@@ -17,11 +17,10 @@ type family struct {
 	excluded [][]string
 }
 
-// recordedReleases have their outcomes in testdata/generated. Each is listed with the values that it introduced.
-var recordedReleases = []struct{ version, newValues string }{
-	{"0.6.0", ""},
-	{"0.7.0", "steps short-error log-adds-metric"},
-	{"0.8.0", "prepared-epochs prepared-steps prepared-transformers prepared-lightning"},
+// laterValues were added to the axes in these batches. A batch only adds cells, so the other programs keep their outcomes.
+var laterValues = []string{
+	"steps short-error log-adds-metric",
+	"prepared-epochs prepared-steps prepared-transformers prepared-lightning",
 }
 
 // preparedSettings give --set the keys that docs/one-script.md names, and keys of each section of config.yaml.
@@ -116,12 +115,13 @@ func newSwitches(values string) (axes []axis) {
 	return axes
 }
 
-// listCells returns cells that cover all pairs for each release. The values of a later release only add cells.
+// listCells returns cells that cover all pairs of values.
 func (f *family) listCells() []cell {
 	var cover pairCover
 	all := slices.DeleteFunc(listCombinations(f.axes), f.isExcluded)
-	for _, r := range recordedReleases {
-		cover.coverPairs(slices.DeleteFunc(slices.Clone(all), func(c cell) bool { return !slices.Contains(listReleasesOf(c), r.version) }))
+	for batch := range len(laterValues) + 1 {
+		postponed := strings.Join(laterValues[batch:], " ")
+		cover.coverPairs(slices.DeleteFunc(slices.Clone(all), func(c cell) bool { return c.hasAny(postponed) }))
 	}
 	return cover.cells
 }
@@ -130,15 +130,4 @@ func (f *family) isExcluded(c cell) bool {
 	return slices.ContainsFunc(f.excluded, func(lists []string) bool {
 		return !slices.ContainsFunc(lists, func(values string) bool { return !c.hasAny(values) })
 	})
-}
-
-// listReleasesOf returns the recorded releases that have all values of a cell.
-func listReleasesOf(c cell) (versions []string) {
-	for _, r := range recordedReleases {
-		if c.hasAny(r.newValues) {
-			versions = nil
-		}
-		versions = append(versions, r.version)
-	}
-	return versions
 }

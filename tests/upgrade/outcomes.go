@@ -1,46 +1,48 @@
 package main
 
 import (
-	"errors"
+	"crypto/sha256"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 )
 
-// outcomeStore has the facts that the generated programs gave with each release, so that no check builds
-// or runs a release for them. A release's file has a line for each program: NAME DIGEST FACT: VALUE; FACT: VALUE.
-type outcomeStore struct {
-	dir string
-	mu  sync.Mutex
-}
+// outcomesFile has a line for each program: NAME DIGEST FACT: VALUE; FACT: VALUE.
+const outcomesFile = "testdata/outcomes.txt"
 
 const factSeparator = "; "
 
-// findFacts returns a program's facts with a release.
-func (s *outcomeStore) findFacts(version string, g generatedProgram) (map[string]string, error) {
+// outcomeStore has the facts that the programs gave with the newest release, so that no check builds or runs it.
+type outcomeStore struct {
+	path string
+	mu   sync.Mutex
+}
+
+// hashScript identifies the text of the program that an outcome belongs to.
+func hashScript(p program) string { return fmt.Sprintf("%.4x", sha256.Sum256([]byte(p.script))) }
+
+func (s *outcomeStore) findFacts(p program) (map[string]string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	lines, err := s.readLines(version)
+	lines, err := s.readLines()
 	if err != nil {
 		return nil, err
 	}
-	facts, isCurrent := strings.CutPrefix(lines[g.name()], g.hashScript()+" ")
+	facts, isCurrent := strings.CutPrefix(lines[p.name], hashScript(p)+" ")
 	if !isCurrent {
-		return nil, fmt.Errorf("%s is new or has changed: go run ./tests/upgrade --record --run %s/recorded/%s/", g.name(), version, g.family.name)
+		return nil, fmt.Errorf("%s is new or has changed: record it with a checkout of the newest release: "+
+			"go run ./tests/upgrade --record --source CHECKOUT --run NAME", p.name)
 	}
 	return parseFacts(strings.ReplaceAll(facts, factSeparator, "\n")), nil
 }
 
-// storeFacts stores a program's facts with a release.
-func (s *outcomeStore) storeFacts(version string, g generatedProgram, facts map[string]string) error {
+func (s *outcomeStore) storeFacts(p program, facts map[string]string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	lines, err := s.readLines(version)
+	lines, err := s.readLines()
 	if err != nil {
 		return err
 	}
@@ -48,22 +50,20 @@ func (s *outcomeStore) storeFacts(version string, g generatedProgram, facts map[
 	for _, name := range slices.Sorted(maps.Keys(facts)) {
 		items = append(items, name+": "+facts[name])
 	}
-	lines[g.name()] = g.hashScript() + " " + strings.Join(items, factSeparator)
+	lines[p.name] = hashScript(p) + " " + strings.Join(items, factSeparator)
 	var text strings.Builder
-	for _, other := range listGeneratedPrograms() { // this drops the lines of cells that have ceased to exist
-		if line := lines[other.name()]; line != "" {
-			fmt.Fprintln(&text, other.name(), line)
+	for _, other := range listPrograms() { // this drops the lines of programs that have ceased to exist
+		if line := lines[other.name]; line != "" {
+			fmt.Fprintln(&text, other.name, line)
 		}
 	}
-	return os.WriteFile(s.findPath(version), []byte(text.String()), 0o666)
+	return os.WriteFile(s.path, []byte(text.String()), 0o666)
 }
 
-func (s *outcomeStore) findPath(version string) string { return filepath.Join(s.dir, version+".txt") }
-
-// readLines returns the lines of a release's file, by their first word and without it.
-func (s *outcomeStore) readLines(version string) (map[string]string, error) {
-	text, err := os.ReadFile(s.findPath(version))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+// readLines returns the lines of the file, by their first word and without it.
+func (s *outcomeStore) readLines() (map[string]string, error) {
+	text, err := os.ReadFile(s.path)
+	if err != nil {
 		return nil, err
 	}
 	lines := map[string]string{}

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"embed"
-	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -12,65 +11,86 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 )
 
-// programFiles are users' programs, as shell scripts. Each prints facts, as lines NAME: VALUE.
-// prelude.bash says what they can use.
-//
-//go:embed testdata/programs
-var programFiles embed.FS
+//go:embed testdata/prelude.bash testdata/programs testdata/generated
+var scriptFiles embed.FS
 
-const programsFolder = "testdata/programs"
+func readEmbedded(name string) string {
+	text, err := scriptFiles.ReadFile(name)
+	if err != nil {
+		panic(err) // the names are constants, or come from a listing
+	}
+	return string(text)
+}
 
-// programChecks run each program with the release's build and with today's.
-func (p *releasePair) programChecks() (checks []check) {
-	files, _ := fs.Glob(programFiles, programsFolder+"/*.sh") //nolint:errcheck // the pattern is valid
+// program is a user's program that follows the manual, as a shell script. It prints facts, as lines NAME: VALUE.
+// testdata/prelude.bash says what it can use.
+type program struct {
+	name, script     string
+	isGenerated      bool
+	needsOldestTorch bool
+}
+
+// listPrograms returns the generated programs first, because some of them wait for a minute.
+var listPrograms = sync.OnceValue(func() (programs []program) {
+	for _, f := range families {
+		programs = append(programs, f.generatePrograms()...)
+	}
+	files, _ := fs.Glob(scriptFiles, "testdata/programs/*.sh") //nolint:errcheck // the pattern is valid
 	for _, file := range files {
-		text, err := programFiles.ReadFile(file)
-		if err == nil && !p.canRun(string(text)) {
-			continue
-		}
+		programs = append(programs, program{name: "program/" + strings.TrimSuffix(path.Base(file), ".sh"), script: readEmbedded(file)})
+	}
+	return programs
+})
+
+// listProgramChecks compare each program's facts with those that it gave with the release. With --record they replace those.
+func listProgramChecks(today build, o options) (checks []check) {
+	stored := &outcomeStore{path: filepath.Join(packageFolder, outcomesFile)}
+	for _, p := range listPrograms() {
 		checks = append(checks, check{
-			name: "program/" + strings.TrimSuffix(path.Base(file), ".sh"), needsPython: true,
+			name: p.name, needsPython: true, slow: p.isGenerated && !isSampled(p.name, o.Seed, generatedSampleDivisor),
 			run: func(ctx context.Context, dir string) ([]difference, error) {
-				want, oldErr := p.runWrittenProgram(ctx, p.old, filepath.Join(dir, "old"), string(text))
-				got, todayErr := p.runWrittenProgram(ctx, p.current, filepath.Join(dir, "new"), string(text))
-				return compareProgramFacts(want, got), errors.Join(err, oldErr, todayErr)
+				got, err := p.run(ctx, today, dir)
+				if err != nil {
+					return nil, err
+				}
+				if o.Record {
+					return nil, stored.storeFacts(p, got)
+				}
+				want, err := stored.findFacts(p)
+				return compareProgramFacts(want, got), err
 			},
 		})
 	}
 	return checks
 }
 
-// runWrittenProgram returns the facts that a program has printed with the build b as weir.
-func (p *releasePair) runWrittenProgram(ctx context.Context, b build, dir, program string) (map[string]string, error) {
-	if err := os.Mkdir(dir, 0o777); err != nil {
+// run returns the program's facts with the build b as weir.
+func (p program) run(ctx context.Context, b build, dir string) (map[string]string, error) {
+	c := b.commandInDir(dir)
+	if p.needsOldestTorch {
+		oldest := filepath.Join(b.python, "../../../oldest") // .ci/run --install puts it beside the newest libraries
+		if _, err := os.Stat(filepath.Join(oldest, "complete")); err != nil {
+			return nil, errNoPython
+		}
+		c = c.withEnv("OLDEST_PYTHON=" + filepath.Join(oldest, "bin", "python"))
+	}
+	if err := runAfterPrelude(ctx, c, p.script); err != nil {
 		return nil, err
 	}
-	return runProgram(ctx, b.commandInDir(dir).withEnv("RELEASE_DIR="+p.old.dir, "SOURCE="+b.sourceDir), program)
+	text, err := os.ReadFile(filepath.Join(dir, "facts"))
+	return parseFacts(string(text)), err
 }
 
-// runProgram runs a shell script after the prelude, in the command's empty folder, and returns its facts.
-func runProgram(ctx context.Context, c command, program string) (map[string]string, error) {
-	prelude, err := programFiles.ReadFile(programsFolder + "/prelude.bash")
-	if err != nil {
-		return nil, err
-	}
+// runAfterPrelude runs a shell script in the command's empty folder.
+func runAfterPrelude(ctx context.Context, c command, script string) error {
 	port, err := reserveAdjacentPorts(4)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	c = c.withEnv(fmt.Sprint("PORT=", port))
-	script, err := c.start(ctx, "program.log", "bash", "-c", string(prelude)+program)
-	if err != nil {
-		return nil, err
-	}
-	defer script.cmd.Cancel() //nolint:errcheck // it ends the processes that a failed program has left, if any
-	if err := script.wait(ctx); err != nil || script.err != nil {
-		return nil, errors.Join(err, script.exitError())
-	}
-	text, err := os.ReadFile(filepath.Join(c.dir, "facts"))
-	return parseFacts(string(text)), err
+	return c.withEnv(fmt.Sprint("PORT=", port)).runScript(ctx, readEmbedded("testdata/prelude.bash")+script)
 }
 
 func parseFacts(text string) map[string]string {

@@ -19,23 +19,16 @@ type check struct {
 	name        string
 	slow        bool // left out of the short form
 	needsPython bool
-	digest      string // equal for the released tests that do the same; empty for other checks
 	run         checkFunc
 }
 
 // checkFunc works in the empty folder dir. An error is a failure that allowed.txt cannot excuse.
 type checkFunc func(ctx context.Context, dir string) ([]difference, error)
 
-// withoutAllowList makes a check that no entry of allowed.txt applies to.
-func withoutAllowList(run func(ctx context.Context, dir string) error) checkFunc {
-	return func(ctx context.Context, dir string) ([]difference, error) { return nil, run(ctx, dir) }
-}
-
 // difference is one way in which the current build behaves differently from the release.
 type difference struct {
-	item    string // one word that names it within its check: a line, a test, a key, a Go name
-	detail  string
-	skipped bool // the item could not be compared on this machine
+	item   string // one word that names it within its check: a fact, a flag, a key, a Go name
+	detail string
 }
 
 // runner runs checks and reports their results.
@@ -89,7 +82,7 @@ func (r *runner) runCheck(ctx context.Context, c check) error {
 	}
 	began := time.Now()
 	differences, err := c.run(ctx, dir)
-	if !r.keepsFolders { // the folders are in memory, and the full form has more than ten thousand
+	if !r.keepsFolders { // the folders are in memory
 		_ = os.RemoveAll(dir) //nolint:errcheck // what is left goes with the work folder
 	}
 	var failures []string

@@ -58,7 +58,8 @@ func TestReleasesStayListed(t *testing.T) {
 }
 
 func TestAllowedDifferences(t *testing.T) {
-	allowed, err := parseAllowed("# comment\nwording: shorter\n  0.1.0/script/run 7 9\n  0.2.0/new/table seed:1->2\n", "0.2.0")
+	const changelog = "## 0.2.0\n### Action needed\n* Write `a`, and not `b`.\n### Added\n* A flag.\n## 0.1.0\n### Action needed\n* Run it again.\n"
+	allowed, err := parseAllowed("# comment\nchangelog: Write `a`\n  api/keys b c\n\nundocumented: an alias\n  api/go pub.Old\n", changelog)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,38 +68,42 @@ func TestAllowedDifferences(t *testing.T) {
 		differences []difference
 		want        []string
 	}{
-		{"0.1.0/script/run", []difference{{item: "7"}, {item: "9"}}, nil},
-		{"0.1.0/script/run", []difference{{item: "7"}, {item: "9", skipped: true}, {item: "11", skipped: true}}, nil},
-		{"0.1.0/script/run", []difference{{item: "7"}, {item: "8", detail: "x"}, {item: "9"}}, []string{"8: x"}},
-		{"0.1.0/script/run", []difference{{item: "7"}}, []string{"9: no longer differs: remove it from allowed.txt"}},
-		{"0.2.0/new/table", []difference{{item: "seed:1->2"}, {item: "seed:1->3", detail: "x"}}, []string{"seed:1->3: x"}},
-		{"0.2.0/script/run", []difference{{item: "7", detail: "x"}}, []string{"7: x"}},
+		{"api/keys", []difference{{item: "b"}, {item: "c"}}, nil},
+		{"api/keys", []difference{{item: "b"}, {item: "d", detail: "x"}, {item: "c"}}, []string{"d: x"}},
+		{"api/keys", []difference{{item: "b"}}, []string{"c: no longer differs: remove it from allowed.txt"}},
+		{"api/python", []difference{{item: "b", detail: "x"}}, []string{"b: x"}},
 	} {
 		if got := allowed.findFailures(c.check, c.differences); !slices.Equal(got, c.want) {
 			t.Errorf("%s %v: got %q, want %q", c.check, c.differences, got, c.want)
 		}
 	}
-	if allowed.requireKnownChecks([]check{{name: "0.1.0/script/up"}}) == nil {
+	if allowed.requireKnownChecks([]check{{name: "api/go"}}) == nil {
 		t.Error("an entry for a check that does not exist is accepted")
 	}
 	for text, want := range map[string]string{
-		"  0.1.0/script/run 7":                          "below a reason",
-		"wording: a\n\n  0.1.0/script/run 7":            "below a reason",
-		"wording: a\n  0.1.0/script/run":                "and its items",
-		"wording:\n  0.1.0/script/run 7":                "and the reason",
-		"changelog: it says so\n  0.1.0/script/run 7":   "want wording:",
-		"superseded: a\n  0.2.0/script/run 7":           "no release has superseded",
-		"corrected: a\n  0.2.0/new/* result":            "name each config",
-		"corrected: a\n  0.2.0/new/* seed:1->2":         "name each config",
-		"wording: a\n  0.4.0/script/run 7":              "only a corrected wrong result",
-		"extended: a\n  0.4.0/new/table result":         "only a message",
-		"superseded: a\n  0.4.0/new/table result":       "only a corrected wrong result",
-		"corrected: a\n  0.1.0/new/table result":        "compared only with 0.2.0",
-		"corrected: a\n  0.2.0/api/go config.Something": "must stay",
+		"  api/keys b":                             "below a reason",
+		"undocumented: a\n\n  api/keys b":          "below a reason",
+		"undocumented: a\n  api/keys":              "and its items",
+		"undocumented:\n  api/keys b":              "want changelog:",
+		"corrected: a\n  api/keys b":               "want changelog:",
+		"changelog: A flag\n  api/keys b":          "no upgrade step",
+		"changelog: Run it again\n  api/keys b":    "no upgrade step",
+		"changelog: Write `a`\n  stored/0.1.0/a b": "must open",
 	} {
-		if _, err := parseAllowed(text, "0.2.0"); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := parseAllowed(text, changelog); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
+	}
+}
+
+func TestDocumentedNames(t *testing.T) {
+	const commands = "### weir sim\n| `<config>` | A file. |\n| `-o`, `--out=DIR` | Not `--in`. |\n### weir data get\n| `--[no-]wait` | |\n"
+	want := []string{"data.get", "data.get--[no-]wait", "sim", "sim--out", "sim-o"}
+	if got := slices.Sorted(slices.Values(listCommandsAndFlags(commands))); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := listKeys("| key |\n| `local.lr` | 0.05 | see `outer.lr` |\n"); !slices.Equal(got, []string{"local.lr"}) {
+		t.Errorf("got the keys %q", got)
 	}
 }
 
@@ -142,38 +147,17 @@ func TestGoAPIFollowsSignatures(t *testing.T) {
 	}
 }
 
-func TestOnlyTheShortFormLeavesOutOlderReleases(t *testing.T) {
-	releases := []release{{version: "0.1.0"}, {version: "0.2.0"}, {version: "0.3.0"}}
-	for o, want := range map[options]string{
-		{}:                                "0.3.0",
-		{List: true}:                      "0.3.0",
-		{Full: true}:                      "0.1.0 0.2.0 0.3.0",
-		{Run: "generated/sweep/"}:         "",
-		{Run: "resume/"}:                  "0.1.0 0.2.0 0.3.0",
-		{Run: "0.2.0/(new|join)/"}:        "0.2.0",
-		{Run: "0.2.0/new/|0.1.0/resume/"}: "0.1.0 0.2.0 0.3.0",
-	} {
-		var versions []string
-		for _, r := range selectReleases(releases, o) {
-			versions = append(versions, r.version)
-		}
-		if got := strings.Join(versions, " "); got != want {
-			t.Errorf("%+v: got %s, want %s", o, got, want)
-		}
-	}
-}
-
 func TestSampleFollowsItsSeed(t *testing.T) {
 	sample := func(seed uint64) (names []string) {
 		for i := range 10_000 {
-			if name := fmt.Sprint("0.1.0/new/", i); isSampled(name, seed, schemaSampleDivisor) {
+			if name := fmt.Sprint("generated/", i); isSampled(name, seed, generatedSampleDivisor) {
 				names = append(names, name)
 			}
 		}
 		return names
 	}
 	first := sample(1)
-	if want := 10_000 / schemaSampleDivisor; len(first) < want*3/4 || len(first) > want*5/4 {
+	if want := 10_000 / generatedSampleDivisor; len(first) < want*3/4 || len(first) > want*5/4 {
 		t.Errorf("%d of 10,000 checks, want about %d", len(first), want)
 	}
 	if !slices.Equal(first, sample(1)) || slices.Equal(first, sample(2)) {
@@ -187,20 +171,6 @@ func TestInternalTypesInPublicSignaturesNeedAnAlias(t *testing.T) {
 		today := sources{"weir/pub": public + alias, "weir/internal/inner": `package inner; type Result int; type Unused int`}
 		if leaks, err := findUnnameableTypes(today, []string{"weir/pub"}); err != nil || len(leaks) != want {
 			t.Errorf("%q: %v, %v", alias, leaks, err)
-		}
-	}
-}
-
-func TestCompletionsMayOnlyGrow(t *testing.T) {
-	const failure = "  FAIL: testdata/completion.txtar:4: stdout and answers.txt differ\n"
-	for out, want := range map[string]bool{
-		"  -weir a -> x z y\n  +weir a -> x y\n" + failure:                                                     true,
-		"  -weir a -> x z\n  +weir a -> x y\n" + failure:                                                       false,
-		"  +weir a -> x y\n" + failure:                                                                         false,
-		"  -weir a -> x z y\n  +weir a -> x y\n" + failure + "  FAIL: testdata/completion.txtar:9: no match\n": false,
-	} {
-		if hasOnlyNewCompletions(out) != want {
-			t.Errorf("want %v for\n%s", want, out)
 		}
 	}
 }

@@ -173,7 +173,7 @@ func (c *cluster) start(name string) {
 func (c *cluster) launch(name, host, dir, file string) *process {
 	p := &process{exited: make(chan struct{})}
 	p.child = exec.Command("ip",
-		slices.Concat([]string{"netns", "exec", c.Name + "-" + host, c.pickBinary(name)}, c.arguments(name, dir))...)
+		slices.Concat([]string{"netns", "exec", c.Name + "-" + host, c.binary}, c.arguments(name, dir))...)
 	log, err := os.OpenFile(file, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o666)
 	if err == nil {
 		defer log.Close()

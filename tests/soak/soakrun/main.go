@@ -30,7 +30,6 @@ type options struct {
 	Minutes float64  `default:"30" help:"Duration of fault injection, in minutes."`
 	Seed    uint64   `help:"Seed of the faults."`
 	Run     string   `default:"sparse" enum:"sparse,dense,learning" help:"Workload of the cluster."`
-	Before  string   `help:"Binary of the previous release; half of the processes run it."`
 	Only    []string `help:"Inject only these kinds of fault."`
 	Without []string `help:"Do not inject these kinds of fault."`
 	JSON    bool     `name:"json" help:"Print the report as JSON."`

@@ -81,16 +81,12 @@ func (c *cluster) writeClusterFile(workers []config.Worker) {
 	}
 }
 
-// changeNodePorts changes a node's raft and route ports. With --before, all nodes restart, because
-// the previous release must read the new ports from the cluster file.
+// changeNodePorts changes a node's raft and route ports.
 func (c *cluster) changeNodePorts(_ context.Context, node string, _ *rand.Rand) {
 	n := &c.topology.Nodes[slices.Index(c.nodes, node)]
 	n.Raft, n.Routes = n.Raft+1, n.Routes+1
 	c.writeClusterFile(c.topology.Workers)
 	c.restart(node)
-	if c.Before != "" {
-		c.restart(c.nodes...)
-	}
 }
 
 // moveClient moves a client from the last worker to the first, and back.
@@ -109,14 +105,4 @@ func (c *cluster) moveClient(ctx context.Context, _ string, r *rand.Rand) {
 		c.start(to.ID)
 		sleep(ctx, randomDuration(r, time.Second, 3*time.Second))
 	}
-}
-
-// pickBinary picks the binary of a process at random. The first start uses the previous release, so
-// that both releases support the run.
-func (c *cluster) pickBinary(name string) string {
-	if c.Before != "" && (c.process(name) == nil || rand.IntN(2) == 0) {
-		c.logFault("the release before starts as", name)
-		return c.Before
-	}
-	return c.binary
 }

@@ -27,7 +27,7 @@ func requireProgress(slowDown injectFunc) injectFunc {
 		began := time.Now()
 		slowDown(c, slow, name, r)
 		after, isStillKnown := c.status(ctx)
-		if !isHealthy || !isKnown || ctx.Err() != nil || c.Before != "" { // earlier releases elect after 100 ms
+		if !isHealthy || !isKnown || ctx.Err() != nil {
 			return
 		}
 		if isStillKnown && findTerm(after) != findTerm(before) {

@@ -1,4 +1,3 @@
-# since: 0.5.0
 # A script reads the bias of a run whose aggregation function applies weir's weights.
 trainer 'clients: {count: 4}' 'aggregate: {kind: fedasync, combine: program, command: [python, rule.py]}' 'stop: {versions: 12}'
 cat >rule.py <<'END'

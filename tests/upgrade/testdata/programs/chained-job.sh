@@ -1,4 +1,3 @@
-# since: 0.5.0
 # A job waits for another that writes its start model. Last night's model is still there when the launch is made.
 trainer 'clients: {count: 1}' 'aggregate: {kind: fedavg}' 'stop: {versions: 1}'
 pretrain() { weir sim run.yaml -q --set "stop.versions=$1" --out "../pre-$1" && cp "../pre-$1/model.safetensors" ../base.safetensors; }

@@ -1,4 +1,3 @@
-# since: 0.6.0
 # A launch is started, and its start model is overwritten for the next one while the job waits in the queue.
 trainer 'clients: {count: 1}' 'aggregate: {kind: fedavg}' 'stop: {versions: 1}'
 pretrain() { weir sim run.yaml -q --set "stop.versions=$1" --out "../pre-$1" && cp "../pre-$1/model.safetensors" ../base.safetensors; }

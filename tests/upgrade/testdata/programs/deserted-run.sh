@@ -1,4 +1,3 @@
-# since: 0.5.0
 # The only worker is killed for good, and the node's job relies on stop.time to end with the model so far.
 trainer 'clients: {count: 1}' 'aggregate: {kind: fedasync}' 'evaluate: {by: node}' 'stop: {time: 10s}'
 sed -i 's/^        client.state.*/        __import__("time").sleep(0.1)/' train.py

@@ -1,4 +1,3 @@
-# since: 0.6.0
 # A sweep is repeated after an edit of a module that its trainer imports by name, and after the edit is undone.
 trainer 'clients: {count: 2}' 'stop: {versions: 3}'
 sed -i '1a import importlib; importlib.import_module("small")' train.py

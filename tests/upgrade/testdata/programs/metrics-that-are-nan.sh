@@ -1,4 +1,3 @@
-# since: 0.5.0
 # A script learns from the exit status whether its run has diverged.
 try() { # NAME METRICS VALUES [STEP]
 	trainer 'clients: {count: 2}' 'aggregate: {kind: fedavg}' 'evaluate: {every: 1}' 'stop: {versions: 6}'

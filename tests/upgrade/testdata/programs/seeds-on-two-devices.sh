@@ -1,4 +1,3 @@
-# since: 0.5.0
 # A notebook runs seeds, which alternate between two devices, and reports on them.
 trainer 'clients: {count: 2}' 'stop: {versions: 3}'
 sed -i 's/^        client.state.*/        assert DEVICE/; /^if __name__/,$d' train.py

@@ -1,4 +1,3 @@
-# since: 0.5.0
 # The two sites of an asynchronous run take turns.
 trainer 'clients: {count: 2, minimum: 1}' 'aggregate: {kind: fedasync}' 'stop: {versions: 1000000}'
 sed -i 's/^        client.state.*/        __import__("time").sleep(0.1)/' train.py

@@ -14,9 +14,6 @@ status() { # NAME COMMAND...
 	fact "$1" $code
 }
 
-# released is the release's weir in both runs of a program: it makes what the build under test finds.
-released() { PYTHONPATH=$RELEASE_DIR/source/python "$RELEASE_DIR/weir" "$@"; }
-
 await() { until eval "$1" 2>/dev/null; do sleep .1; done; }
 
 # field prints a Python expression of the JSON on stdin, which is called j.
