@@ -13,7 +13,6 @@ import (
 	"weir/cli/internal/runfolder"
 	"weir/config"
 	"weir/internal/ending"
-	"weir/internal/semantics"
 	"weir/internal/words"
 	"weir/record"
 )
@@ -142,7 +141,7 @@ func checkUpdatable(l *launch.Launch, results string, cfg config.Config, isExten
 	switch {
 	case s.StoppedBy == ending.Diverged:
 		next = adviseAfterDivergence(results, s)
-	case s.StoppedBy == ending.Scripts && semantics.Has(cfg.Rules(), semantics.ExtendedScripts):
+	case s.StoppedBy == ending.Scripts:
 		next = runfolder.AdviseAfterScripts(results, cfg.Stop, s.Versions)
 	case !config.IsStopCondition(s.StoppedBy):
 		next = adviseNewLaunch(filepath.Join(results, record.ResultFiles[0]))

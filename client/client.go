@@ -43,9 +43,6 @@ type Client[T vec.Float] struct {
 	// Paced starts a pipelined round only after the round before it was assigned, and from that
 	// assignment's base or a later version. See IsPaced.
 	Paced bool
-	// Debts returns every late or oversized update to the residual, as runs with ledger.FirstRules
-	// do.
-	Debts bool
 	// DropsRefusals discards a refused update if the error feedback rule keeps no residual.
 	DropsRefusals bool
 	// Ordinary is set if the size of the client's data cannot explain unusually large updates.
@@ -298,7 +295,7 @@ func (c *Client[T]) returnToResidual(u *Update, o protocol.Outcome) (returned in
 	c.Pending = later
 	c.dropRecentDeltas(returning)
 	late := o.Verdict == ledger.Late
-	if void || late && (c.Codec.Mean() || !c.Codec.Owes() && !c.Debts) { // the update memory counts a late update anyway
+	if void || late && (c.Codec.Mean() || !c.Codec.Owes()) { // the update memory counts a late update anyway
 		return 0, nil
 	}
 	if c.DropsRefusals && !c.Codec.Owes() && o.Reason != ledger.TooLarge {
@@ -310,11 +307,8 @@ func (c *Client[T]) returnToResidual(u *Update, o protocol.Outcome) (returned in
 	if late {
 		return 1, c.Codec.Expire(c.Memory, u.Frames, collectFrames(later)...)
 	}
-	if o.Reason == ledger.TooLarge && c.Debts {
-		c.Memory.RaiseCaution()
-	}
 	err = c.Codec.Return(c.Memory, collectFrames(returning)...)
-	if o.Reason == ledger.TooLarge && !c.Debts {
+	if o.Reason == ledger.TooLarge {
 		c.Memory.Refused()
 		if c.Ordinary {
 			c.Codec.Insist(c.Memory)

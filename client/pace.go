@@ -1,10 +1,6 @@
 package client
 
-import (
-	"weir/aggregate"
-	"weir/internal/semantics"
-	"weir/ledger"
-)
+import "weir/aggregate"
 
 // IsPaced reports whether a run's pipelined clients wait for the version that has their update
 // before the last. Otherwise a fast client starts from an older one while that version downloads.
@@ -12,9 +8,9 @@ import (
 // Synchronous policies need the wait, since their outer optimisers are stable for a delay of one
 // round and not of two. With clients.durations every policy waits, so that a round's base does not
 // depend on a cluster's network.
-func IsPaced(rules ledger.Rules, policy aggregate.Policy, pipeline int, hasFixedDurations bool) bool {
+func IsPaced(policy aggregate.Policy, pipeline int, hasFixedDurations bool) bool {
 	_, isSynchronous := policy.(aggregate.InRounds)
-	return pipeline > 0 && semantics.Has(rules, semantics.PacedPipelines) && (isSynchronous || hasFixedDurations)
+	return pipeline > 0 && (isSynchronous || hasFixedDurations)
 }
 
 // MinBase returns the oldest version from which the client's round seq may start.

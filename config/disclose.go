@@ -3,7 +3,6 @@ package config
 import (
 	"slices"
 
-	"weir/internal/semantics"
 	"weir/problem"
 )
 
@@ -38,14 +37,10 @@ func (c Config) fitsPrivacy(d *problem.Description) error {
 	if !enabled {
 		return nil
 	}
-	if !semantics.Has(c.Rules(), semantics.PrivacyAndClipping) {
-		return c.Fault("privacy.kind", "is not available in a run that weir 0.2.0 or earlier began: upgrade all machines, and start a new run")
-	}
 	// With sample, the trainer and the worker both refuse a round that changes a buffer. With client,
 	// the nodes would add noise to it.
 	_, isSample := c.Privacy.Sample()
-	keepsBuffers := isSample && semantics.Has(c.Rules(), semantics.ConstantPrivateBuffers)
-	if i := slices.IndexFunc(d.Tensors, func(t problem.Tensor) bool { return t.Role == problem.Mean }); i >= 0 && !keepsBuffers {
+	if i := slices.IndexFunc(d.Tensors, func(t problem.Tensor) bool { return t.Role == problem.Mean }); i >= 0 && !isSample {
 		return c.Fault("privacy.kind", "cannot protect averaged statistics, such as the model's %s: "+
 			"replace BatchNorm by GroupNorm or LayerNorm, and register a constant with persistent=False", d.Tensors[i].Name)
 	}

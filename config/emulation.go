@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"weir/fleet/speed"
-	"weir/internal/semantics"
 	"weir/problem/program"
 )
 
@@ -18,7 +17,7 @@ func (c Config) LocalEmulation() Emulation {
 	statesTimes := c.IsSet("clients.speed") && c.Clients.Speed.Distribution != speed.Equal{}
 	hasSpeeds := statesTimes || len(c.Clients.Durations) > 0 || c.Clients.File != ""
 	return Emulation{
-		Speeds: hasSpeeds || !isTrainer || !semantics.Has(c.Rules(), semantics.RealTrainerSpeeds),
+		Speeds: hasSpeeds || !isTrainer,
 		Links:  c.isOn("clients.link.up") || c.isOn("clients.link.down") || c.isOn("clients.link.latency"),
 	}
 }

@@ -84,7 +84,6 @@ type origin struct {
 	fedBuffMeaning        fedBuffMeaning
 	isUnboundedSimulation bool // set by ParseStored: the run was a simulation without a norm bound
 	isStripped            bool // the file is resolved, and has lost its origin, which its keys cannot replace
-	fromFirstRelease      bool // the file is a run's config.yaml written by release 0.1.0
 }
 
 // Fault returns an *Error about key, located where the key was set. Use it for errors that are

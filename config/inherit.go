@@ -38,11 +38,6 @@ func (c Config) inheritUnsetKeys(run []byte, rules ledger.Rules) (Config, error)
 	if !c.isUnmodified() || len(stored.errs) > 0 {
 		return c, errors.New(differs[0])
 	}
-	// The release's own defaults are tried first, because they may have replaced an explicit value:
-	// compress.feedback none is stored as ef21 beside a default update memory.
-	if next, err := c.WithDefaultsOf(rules); err == nil && len(Differences(run, next.Shared())) == 0 {
-		return next, nil
-	}
 	given := stored.values
 	given.upgradeStoredConfig(storedConfigName)
 	for _, d := range allKeys() {
@@ -83,7 +78,6 @@ func (c Config) withSettings(given settings) Config {
 	from := *c.origin
 	from.explicitSettings = given
 	next.origin, next.Clients.Machines, next.semanticsVersionsBehind = &from, c.Clients.Machines, c.semanticsVersionsBehind
-	next.convertFreeFormValues(parseScalar)
 	next.makePathsAbsolute() // cannot fail: the same paths were resolved for c
 	return next
 }

@@ -93,7 +93,6 @@ func ParseStored(text []byte) (Config, error) {
 	c.origin = &origin{
 		file: storedConfigName, explicitSettings: file.values, fedBuffMeaning: stored.policy, isUnboundedSimulation: isUnbounded,
 	}
-	c.convertFreeFormValues(parseScalar)
 	return c.UnderRules(stored.rules), joinErrors(append(file.errs, r.errs...))
 }
 
@@ -110,7 +109,7 @@ func (s *source) dropDefaults(stored storedOrigin) {
 
 func load(path string, text []byte, sets []string, base ...string) (Config, error) {
 	file, stored := readConfigSource(path, text)
-	isOfRun, count := file.values.isResolved() && filepath.Base(path) == storedConfigName, file.values["clients.count"]
+	count := file.values["clients.count"]
 	file.dropDefaults(stored)
 	given, faults := parseBaseSettings(base)
 	faults = append(faults, append(file.errs, given.merge(file)...)...)
@@ -158,10 +157,8 @@ func load(path string, text []byte, sets []string, base ...string) (Config, erro
 	}
 	c.origin = &origin{
 		file: path, explicitSettings: given, fedBuffMeaning: stored.policy,
-		fromFirstRelease: isOfRun && !semantics.Has(stored.rules, semantics.FloatArgs),
-		isStripped:       semantics.Has(stored.rules, semantics.StatedFedBuff) && !stored.listsDefaults && stored.policy == meansWhatIsSet,
+		isStripped: semantics.Has(stored.rules, semantics.StatedFedBuff) && !stored.listsDefaults && stored.policy == meansWhatIsSet,
 	}
-	c.convertFreeFormValues(parseScalar)
 	if faults := c.makePathsAbsolute(); len(faults) > 0 {
 		return c, joinErrors(faults)
 	}

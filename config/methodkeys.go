@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/semantics"
 	"weir/kind"
 )
 
@@ -18,9 +17,6 @@ import (
 // method of kind.Key), so a new key or kind is described without an entry in this package.
 func (c Config) listMethods() []Method {
 	titles := c.listMethodTitles()
-	if !semantics.Has(c.Rules(), semantics.DeclaredMethods) {
-		return titles
-	}
 	all, omitted, isOfMethod := slices.Clone(titles), c.omittedKeys(), map[string]bool{}
 	walked := c
 	kind.Walk(reflect.ValueOf(&walked).Elem(), "", func(key string, k *kind.Key, v reflect.Value) {

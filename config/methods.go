@@ -11,7 +11,6 @@ import (
 
 	"weir/aggregate"
 	"weir/compress"
-	"weir/internal/semantics"
 	"weir/kind"
 	"weir/outer"
 	"weir/problem/learn"
@@ -147,7 +146,7 @@ func (c Config) listMethodTitles() (all []Method) {
 
 // describeDiscount names the staleness discount. The formula of gap is weir's own.
 func (c Config) describeDiscount() string {
-	if c.lookupText("staleness.kind") == "gap" && semantics.Has(c.Rules(), semantics.CorrectedMethodNames) {
+	if c.lookupText("staleness.kind") == "gap" {
 		return "gap penalty after CO2"
 	}
 	return c.nameMethod("staleness.kind", "%s staleness discount")
@@ -155,10 +154,10 @@ func (c Config) describeDiscount() string {
 
 // describeFeedback names the error feedback. That of clients with their own blocks is always forget.
 func (c Config) describeFeedback() string {
-	if c.hasOwnedBlocks() && semantics.Has(c.Rules(), semantics.CorrectedMethodNames) {
+	if c.hasOwnedBlocks() {
 		return "EControl (eta 0)"
 	}
-	if c.lookupText("compress.feedback") == "forget" && semantics.Has(c.Rules(), semantics.DeclaredMethods) {
+	if c.lookupText("compress.feedback") == "forget" {
 		return "no error feedback and no resending"
 	}
 	return c.nameMethod("compress.feedback", "feedback %s")

@@ -1,9 +1,6 @@
 package config
 
-import (
-	"weir/internal/semantics"
-	"weir/kind"
-)
+import "weir/kind"
 
 const overlapKey = "local.overlap"
 
@@ -22,9 +19,7 @@ func (c *Config) HidesTransferTimes() bool {
 // checkOverlap checks the requirements of local.overlap: docs/communication.md#overlap.
 func (c *validator) checkOverlap() {
 	l := c.Local
-	if l.HasAutoOverlap() {
-		c.requireBehaviour(semantics.AutoOverlap, overlapKey)
-	} else if l.Overlap == 0 || !c.Uses(overlapKey) {
+	if !l.HasAutoOverlap() && (l.Overlap == 0 || !c.Uses(overlapKey)) {
 		return
 	}
 	steps := l.CountFullSteps()

@@ -2,7 +2,6 @@ package config
 
 import (
 	"weir/aggregate"
-	"weir/internal/semantics"
 	"weir/outer"
 )
 
@@ -56,14 +55,12 @@ func (c *validator) checkPooled() {
 	if c.IsPooled() {
 		key, value = "outer.kind", c.lookupText("outer.kind")
 	}
-	c.requireBehaviour(semantics.PooledMomentum, key)
 	c.require(!c.Privacy.Enabled(), key, "must not be %s in a private run, whose clients do not report their steps", value)
 	c.require(!c.Aggregate.Secure, key, "must not be %s with aggregate.secure: a group reports as one client", value)
 	if !c.IsPooled() {
 		return
 	}
 	if c.MeasuresGain() {
-		c.requireBehaviour(semantics.MeasuredGain, key)
 		c.require(c.Problem.IsPrepared(), key, "must not be gain without problem.prepared, since weir sets a prepared script's steps and rate (try pooled)")
 	}
 	with := "with outer.kind " + value

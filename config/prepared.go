@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"weir/aggregate"
-	"weir/internal/semantics"
 	"weir/problem/program"
 	"weir/selection"
 )
@@ -83,10 +82,6 @@ func (c *validator) checkPrepared() {
 		c.require(script.StepFactor == 0, "problem.step_factor", "needs problem.prepared")
 		c.require(!script.Asynchronous, "problem.asynchronous", "needs problem.prepared: other programs choose a policy with aggregate.kind")
 		return
-	}
-	c.requireBehaviour(semantics.ScriptTimelines, "problem.prepared")
-	if script.Asynchronous {
-		c.requireBehaviour(semantics.ScriptWindows, "problem.asynchronous")
 	}
 	c.require(c.Problem.StepFactor() >= minStepFactor, "problem.step_factor", "must be at least %v", minStepFactor)
 	const with, orJoin = "with problem.prepared", "; for that, use weir.join"

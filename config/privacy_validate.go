@@ -15,7 +15,6 @@ func (c *validator) checkPrivacy() {
 	if !c.Privacy.Enabled() {
 		return
 	}
-	c.requireNewRules("privacy.kind")
 	c.checkPrivateSchedule()
 	c.checkPrivateEvaluation()
 	c.requireForPrivacy(!c.HasOwnTables(), "problem.dataset", "must not be a table at each site",

@@ -106,10 +106,8 @@ func (c Config) problemRun(on problem.Machine) problem.Run {
 	if budget, followsBudget := c.Local.Schedule.Rule.(schedule.Budget); followsBudget {
 		r.BudgetSchedule = budget.FactorAtShare
 	}
-	if semantics.Has(c.Rules(), semantics.UnreadKeyWarnings) {
-		r.ChangedLocalKeys = c.changedLocalKeys()
-		_, r.NeedsESS = c.Staleness.Rule.(staleness.ESS)
-	}
+	r.ChangedLocalKeys = c.changedLocalKeys()
+	_, r.NeedsESS = c.Staleness.Rule.(staleness.ESS)
 	return r
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"weir/aggregate"
-	"weir/internal/semantics"
 	"weir/staleness"
 )
 
@@ -17,7 +16,6 @@ func (c *validator) checkSeparation() {
 	if b <= 1 {
 		return
 	}
-	c.requireNewRules(separationKey)
 	c.require(!c.hasOwnedBlocks(), separationKey, "must be unset when each client owns a block of the model: no other client can replace it")
 	size, sizeKey := aggregate.Quota(c.Aggregate.Policy), "aggregate.size"
 	if aggregate.Rounds(c.Aggregate.Policy) {
@@ -58,7 +56,6 @@ func (c *validator) checkClip() {
 		return
 	}
 	const why = "with aggregate.combine clip"
-	c.requireNewRules("aggregate.combine")
 	if c.hasOwnedBlocks() {
 		c.addError("aggregate.combine", "must be sum when each client owns a block of the model: a client can harm only its own block")
 		return
@@ -69,10 +66,4 @@ func (c *validator) checkClip() {
 	_, slows := c.Staleness.Rule.(staleness.Slowing)
 	c.require(!slows, "staleness.kind", "must not be %s %s: one client's claim could slow down every server step",
 		staleness.Rules.NameOf(c.Staleness.Rule), why)
-}
-
-// requireNewRules rejects a key in a run that keeps the semantics version of a release without it.
-func (c *validator) requireNewRules(key string) {
-	c.require(semantics.Has(c.Rules(), semantics.PrivacyAndClipping), key,
-		"is not available in a run or sweep that weir 0.2.0 or earlier began: start a new one")
 }

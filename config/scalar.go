@@ -76,12 +76,23 @@ func normaliseInteger(text string) string {
 	return text
 }
 
-// decodeAny converts a YAML node to a generic value: a result of parseScalar, a []any or a
-// map[string]any.
-func decodeAny(n *yaml.Node) (any, error) { return decodeAnyWith(n, parseScalar) }
+// largeIntegerPattern matches the usual notations for large integers: 1e6 and 1_000_000.
+var largeIntegerPattern = regexp.MustCompile(`^[-+]?(?:[0-9]+[eE]\+?[0-9]+|[1-9][0-9]{0,2}(?:_[0-9]{3})+)$`)
 
-// decodeAnyWith is like decodeAny, but converts unquoted scalars with convert.
-func decodeAnyWith(n *yaml.Node, convert func(text string) any) (any, error) {
+// parseScalarWithLargeInts is like parseScalar, but reads 1e3 and 1_000 as integers. A number with
+// a decimal point stays a float, because libraries give 1.0 and 1 different meanings.
+func parseScalarWithLargeInts(text string) any {
+	if largeIntegerPattern.MatchString(text) {
+		if n, err := strconv.ParseInt(normaliseInteger(strings.ReplaceAll(text, "_", "")), 10, 64); err == nil {
+			return n
+		}
+	}
+	return parseScalar(text)
+}
+
+// decodeAny converts a YAML node to a generic value: a result of parseScalarWithLargeInts, a []any or
+// a map[string]any.
+func decodeAny(n *yaml.Node) (any, error) {
 	if err := checkPlainNode(n); err != nil {
 		return nil, err
 	}
@@ -90,7 +101,7 @@ func decodeAnyWith(n *yaml.Node, convert func(text string) any) (any, error) {
 		list := make([]any, len(n.Content))
 		for i, item := range n.Content {
 			var err error
-			if list[i], err = decodeAnyWith(item, convert); err != nil {
+			if list[i], err = decodeAny(item); err != nil {
 				return nil, err
 			}
 		}
@@ -98,7 +109,7 @@ func decodeAnyWith(n *yaml.Node, convert func(text string) any) (any, error) {
 	case yaml.MappingNode:
 		section := make(map[string]any, len(n.Content)/2)
 		for i := 0; i < len(n.Content); i += 2 {
-			v, err := decodeAnyWith(n.Content[i+1], convert)
+			v, err := decodeAny(n.Content[i+1])
 			if err != nil {
 				return nil, err
 			}
@@ -109,7 +120,7 @@ func decodeAnyWith(n *yaml.Node, convert func(text string) any) (any, error) {
 	if isQuoted(n) {
 		return n.Value, nil
 	}
-	v := convert(n.Value)
+	v := parseScalarWithLargeInts(n.Value)
 	if f, is := v.(float64); is && math.IsNaN(f) {
 		return nil, errNaN
 	}

@@ -78,11 +78,14 @@ func SettingsOfRun(config []byte) ([]Setting, error) {
 	return own, err
 }
 
-// sharedValue returns the part of the value that all machines must agree on: a path's base name.
+// sharedValue returns the part of the value that all machines must agree on, such as a path's base name.
 func (s Setting) sharedValue() string {
 	isPath := func(d kind.Described) bool { return d.Name == s.Key && d.IsLocated() }
 	if strings.Contains(s.Value, "/") && slices.ContainsFunc(allKeys(), isPath) {
 		return filepath.Base(s.Value)
+	}
+	if strings.Contains(s.Value, "e+") { // a stored config may have the float 1e+06 where the user's has the integer
+		return normaliseInteger(s.Value)
 	}
 	return s.Value
 }
@@ -110,7 +113,7 @@ func Differences(run, own []byte) []string {
 	}
 	for _, text := range []*[]byte{&run, &own} {
 		if c, err := load(storedConfigName, *text, nil); err == nil {
-			*text = c.UnderRules(ledger.RulesV3).Shared() // RulesV3 leaves free-form values as written
+			*text = c.Shared()
 		}
 	}
 	theirs, err := Flatten(run)

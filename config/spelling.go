@@ -7,10 +7,9 @@ import (
 	"weir/ledger"
 )
 
-// A config without aggregate.kind resolves to fedbuff with an update memory, because the workers of
-// earlier releases must resolve it alike. A user may write the same keys and mean FedBuff, whose
-// versions have exactly aggregate.size updates. The settings cannot tell the two apart, so a stored
-// config says in origin.policy which one it means.
+// A config without aggregate.kind resolves to fedbuff with an update memory. A user may write the
+// same keys and mean FedBuff, whose versions have exactly aggregate.size updates. The settings cannot
+// tell the two apart, so a stored config says in origin.policy which one it means.
 
 // fedBuffMeaning is what a file means by the keys that spell the adaptive policy.
 type fedBuffMeaning string
@@ -50,7 +49,7 @@ func (c Config) findFedBuffMeaning() fedBuffMeaning {
 	return meansAdaptive
 }
 
-// formatComment returns the comment by which release 0.5.0 knows the meaning, or "" if it needs none.
+// formatComment returns the comment that states the meaning, or "" if the file needs none.
 // isKindSet says whether aggregate.kind will count as set when the file is loaded.
 func (m fedBuffMeaning) formatComment(isKindSet bool) string {
 	switch {

@@ -3,7 +3,6 @@ package config
 import (
 	"strings"
 
-	"weir/internal/semantics"
 	"weir/problem"
 	"weir/schedule"
 )
@@ -31,7 +30,6 @@ func (c *validator) checkRateChanges() {
 	if c.Local.LRChanges == "" {
 		return
 	}
-	c.requireBehaviour(semantics.RateChanges, RateChangesKey)
 	_, err := schedule.ParseChanges(c.Local.LRChanges)
 	c.require(err == nil, RateChangesKey, "%v", err)
 }

@@ -5,7 +5,6 @@ import (
 
 	"weir/aggregate"
 	"weir/fleet"
-	"weir/internal/semantics"
 	"weir/schedule"
 )
 
@@ -20,11 +19,6 @@ func (l Local) StepRule() fleet.StepRule {
 // CountFullSteps returns the steps of a round that is not shortened, or 0 if the config does not state them.
 func (l Local) CountFullSteps() int { return max(l.Steps, l.StepsBySpeed) }
 
-// requireBehaviour rejects a key in a run that keeps the semantics version of a release without it.
-func (c *validator) requireBehaviour(b semantics.Behaviour, key string) {
-	c.require(semantics.Has(c.Rules(), b), key, "is not available in a run or sweep that an earlier release of weir began: start a new one")
-}
-
 // checkStepBudget checks stop.steps, and the schedules that follow it.
 func (c *validator) checkStepBudget() {
 	_, followsBudget := c.Local.Schedule.Rule.(schedule.Budget)
@@ -35,7 +29,6 @@ func (c *validator) checkStepBudget() {
 		return
 	}
 	const key = "stop.steps"
-	c.requireBehaviour(semantics.StepBudget, key)
 	c.require(!c.Privacy.Enabled(), key, "must be replaced by stop.versions or stop.rounds in a private run, whose clients do not report their steps")
 	c.require(!c.Aggregate.Secure, key, "must be replaced by stop.versions or stop.rounds with aggregate.secure: a group reports as one client")
 }
@@ -57,7 +50,6 @@ func (c *validator) checkShortRounds() {
 	if !c.Local.ShortenSlowRounds || !c.Uses(key) {
 		return
 	}
-	c.requireBehaviour(semantics.FewSiteMethods, key)
 	c.require(c.Local.Steps > 0, key, "needs local.steps, of which a slow client takes fewer; epochs, budget and steps_by_speed do not state them")
 	c.require(!c.hasOwnedBlocks(), key, "must be false when each client owns a block of the model: a scaled update would overshoot its block")
 	c.require(!c.Privacy.Enabled(), key, "must be false in a private run: the steps would depend on the client's data")
@@ -71,7 +63,6 @@ func (c *validator) checkStepScale() {
 	if memory.Scale == 0 {
 		return
 	}
-	c.requireBehaviour(semantics.FewSiteMethods, key)
 	c.require(memory.Step == 0, key, "needs aggregate.step auto: a fixed step has no scale")
 	c.require(!aggregate.Rounds(c.Aggregate.Policy), key, "must be 0 with aggregate.kind %s: the step of synchronous rounds does not adapt", c.policyKind())
 }

@@ -31,12 +31,14 @@ type storedOrigin struct {
 func readConfigSource(path string, text []byte) (*source, storedOrigin) {
 	file := readSource(path, text)
 	var o storedOrigin
-	if section, isStated := file.values[originSection]; isStated {
+	section, isStated := file.values[originSection]
+	if isStated {
 		file.values.remove(originSection)
 		o = file.parseOrigin(section.node)
 	} else {
-		o = readOriginComments(path, text, file.values)
+		o = readOriginComments(text, file.values)
 	}
+	file.migrate(&o, isStated)
 	for key, first := range o.movedFrom {
 		if own, isSet := file.values[key]; isSet {
 			own.movedFrom = first
@@ -48,7 +50,7 @@ func readConfigSource(path string, text []byte) (*source, storedOrigin) {
 
 // parseOrigin parses originSection, and records its errors in s.
 func (s *source) parseOrigin(section *yaml.Node) storedOrigin {
-	o := storedOrigin{rules: ledger.Rules(semantics.OriginInValues), movedFrom: map[string]*yaml.Node{}}
+	o := storedOrigin{rules: semantics.Release060, movedFrom: map[string]*yaml.Node{}} // the first release with the section
 	const advice = "is not what weir wrote: restore it from the run's config.yaml, or remove it"
 	if section.Kind != yaml.MappingNode {
 		s.addError(section.Line, originSection, "", advice)
@@ -96,13 +98,13 @@ func (o storedOrigin) isUnboundedSimulation(file settings) bool {
 }
 
 // appendTo adds originSection to a document, unless there is nothing to state.
-func (o storedOrigin) appendTo(doc *yaml.Node) {
+func (o storedOrigin) appendTo(doc *yaml.Node, statesRules bool) {
 	add := func(isStated bool, value *yaml.Node, names ...string) {
 		if isStated {
 			insertValue(doc, append([]string{originSection}, names...), value)
 		}
 	}
-	add(o.rules > 0, unquotedNode(strconv.Itoa(int(o.rules))), "rules")
+	add(statesRules, unquotedNode(strconv.Itoa(int(o.rules))), "rules")
 	add(o.policy != meansWhatIsSet, stringNode(string(o.policy)), "policy")
 	add(o.listsDefaults, valueNode(reflect.ValueOf(o.defaults)), "defaults")
 	add(o.simulationDefaults != nil, valueNode(reflect.ValueOf(o.simulationDefaults)), "simulation_defaults")

@@ -12,7 +12,6 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"weir/internal/semantics"
 	"weir/kind"
 )
 
@@ -21,26 +20,18 @@ import (
 func (c Config) YAML() []byte { return c.encodeYAML(yamlForm{}) }
 
 // Shared encodes the settings that all machines of a run must agree on, as stored in logs and
-// checkpoints. It omits newer keys that have their legacy value, so that older and newer builds agree
-// on any config that both can run.
-func (c Config) Shared() []byte { return c.encodeYAML(yamlForm{isShared: true, omitsOrigin: true}) }
+// checkpoints. It omits newer keys that have their legacy value, so that the config of a stored run
+// stays the same when weir gains a key.
+func (c Config) Shared() []byte { return c.encodeYAML(yamlForm{isShared: true}) }
 
 // Written encodes c for a run's config.yaml. It lists the keys that have default values, so that
 // --set has the same effect on this file as on the user's original.
 func (c Config) Written() []byte { return c.encodeYAML(yamlForm{isOfRun: true}) }
 
-// WrittenForBundle is Written for machines that may still have release 0.5.0, as a service has during
-// an upgrade.
-func (c Config) WrittenForBundle() []byte {
-	return c.encodeYAML(yamlForm{isOfRun: true, omitsOrigin: true})
-}
-
 // WrittenForSimulation is Written with the norm bound that a simulation uses. A cluster that is
 // started from the file keeps the bound's default.
 func (c Config) WrittenForSimulation() []byte {
-	// The runs of one sweep must have equal settings, whichever release adds them.
-	isUnbounded := !c.BoundsSimulation() && semantics.Has(c.Rules(), semantics.RecordedNormBound)
-	return c.encodeYAML(yamlForm{isOfRun: true, isUnbounded: isUnbounded})
+	return c.encodeYAML(yamlForm{isOfRun: true, isUnbounded: !c.BoundsSimulation()})
 }
 
 // yamlForm selects one of the encodings of a config.
@@ -48,7 +39,6 @@ type yamlForm struct {
 	isShared    bool // see Shared
 	isOfRun     bool // see Written
 	isUnbounded bool // see WrittenForSimulation
-	omitsOrigin bool // only comments state the content of originSection
 }
 
 func (c Config) encodeYAML(form yamlForm) []byte {
@@ -58,13 +48,11 @@ func (c Config) encodeYAML(form yamlForm) []byte {
 		stored.rules, head = c.Rules(), fmt.Sprintf(semanticsVersionCommentFormat, c.Rules())
 	}
 	if stored.listsDefaults {
-		if head = defaultMarksHeader + "\n" + head; semantics.Has(c.Rules(), semantics.ExplainedSettings) {
-			head += c.formatOriginComments()
-		}
+		head = defaultMarksHeader + "\n" + head + c.formatOriginComments()
 	}
 	head += stored.policy.formatComment(!stored.listsDefaults || c.IsSet("aggregate.kind"))
-	if !form.omitsOrigin && semantics.Has(c.Rules(), semantics.OriginInValues) {
-		stored.appendTo(doc)
+	if !form.isShared { // the format of logs and checkpoints states the policy in a comment
+		stored.appendTo(doc, form.isOfRun)
 	}
 	body, err := yaml.Dump(doc, yaml.WithIndent(2), yaml.WithLineWidth(-1))
 	if err != nil {
@@ -115,7 +103,7 @@ func (c Config) encodeSettings(form yamlForm) (*yaml.Node, storedOrigin) {
 		case hasMoved && form.isShared:
 			n = first
 		case !stored.listsDefaults:
-		case key == "name" && semantics.Has(c.Rules(), semantics.OriginInValues): // its default would be the file's name
+		case key == "name": // its default would be the file's name
 		case hasMoved:
 			n.LineComment, stored.movedFrom[key] = movedMark+formatOnOneLine(first), first
 		case !isPath && (!isChosen || explicit[key].fromMachinesFile):
@@ -241,7 +229,7 @@ func (c Config) defaultValues() map[string]reflect.Value {
 // omittedKeys lists the keys that are not encoded: those without effect or excluded by another key.
 func (c Config) omittedKeys() []string {
 	var keys []string
-	if !c.Privacy.Enabled() { // releases without the section must be able to read the config
+	if !c.Privacy.Enabled() {
 		keys = append(keys, "privacy")
 	}
 	for _, u := range c.unusedKeys() {

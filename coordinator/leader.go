@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"weir/aggregate"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
@@ -134,7 +133,7 @@ func (l *leader[T]) run(ctx context.Context) error {
 	l.withLockedState(func(s *replica.State[T]) {
 		l.restoreExclusionsLocked(s)
 		l.findings.logged = slices.Clone(s.Journal.Relayed)
-		l.findings.isLogging = semantics.Has(s.Genesis.Rules, semantics.RecordedMachines) && !s.Finished
+		l.findings.isLogging = !s.Finished
 		if s.Ledger.Started() {
 			l.attendance.beginTerm(needsResume || len(s.Holders) == 0 || s.Ledger.Stopped() != "")
 			l.isClockPaused, l.lastTimestamp = l.attendance.isPaused(), s.Time

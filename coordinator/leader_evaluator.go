@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 
 	"weir/internal/classify"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/replica"
@@ -87,11 +86,11 @@ func (r *evaluator[T]) propose(ctx context.Context, metrics problem.Metrics, cou
 		r.loop.withLockedState(func(s *replica.State[T]) { r.queue.cancelAllLocked(s.Model) })
 		return nil
 	}
-	e, rules := r.queue, r.statusView.Load().genesis.Rules
+	e := r.queue
 	var version uint64
 	r.loop.withLockedState(func(*replica.State[T]) { version = e.current.Number })
-	metrics, classification := replica.Classify(rules, version, metrics, counts, clients)
-	if len(clients) > 0 && semantics.Has(rules, semantics.MetricsByClient) { // nodes of the first release reject the entry
+	metrics, classification := replica.Classify(version, metrics, counts, clients)
+	if len(clients) > 0 {
 		if err := r.loop.proposeOrEndTerm(ctx, replica.ByClients{Version: version, All: clients}); err != nil {
 			return err
 		}

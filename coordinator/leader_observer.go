@@ -9,7 +9,6 @@ import (
 	"go.uber.org/zap"
 
 	"weir/coordinator/alarms"
-	"weir/internal/semantics"
 	"weir/protocol"
 	"weir/record"
 	"weir/replica"
@@ -51,7 +50,7 @@ type machineObserver[T vec.Float] struct {
 // machines have no effect on the run's times.
 func (o *machineObserver[T]) recordsMachinesLocked() bool {
 	s := o.stateLocked()
-	return s.Genesis != nil && semantics.Has(s.Genesis.Rules, semantics.RecordedMachines) && !o.cfg.hasFixedDurations() && !o.isFinished
+	return s.Genesis != nil && !o.cfg.hasFixedDurations() && !o.isFinished
 }
 
 // observeHostLocked logs all clients of a client's worker, unless the log has that client's host.

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"time"
 
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
@@ -20,7 +19,7 @@ type phaseMeter struct {
 func (m *phaseMeter) readStamp() int64 { return 1 + int64(time.Since(m.startedAt)) }
 
 func (m *phaseMeter) isOn() bool {
-	return semantics.Has(m.cfg.Run.Rules(), semantics.MeasuredPhases) && !m.cfg.hasFixedDurations() && !m.cfg.Run.HidesTransferTimes()
+	return !m.cfg.hasFixedDurations() && !m.cfg.Run.HidesTransferTimes()
 }
 
 // endUpload measures the upload of an update that has just become complete. Whatever delays it afterwards is no transfer.

@@ -143,18 +143,16 @@ func isResized(l *ledger.Ledger, m protocol.Member) bool {
 func (l *leader[T]) expireLeases(ctx context.Context) error {
 	l.sessions.leaseClock.tick()
 	var leave []clientLastSeen
-	var rules ledger.Rules
 	l.withLockedState(func(s *replica.State[T]) {
 		gone := l.sessions.removeExpiredSessionsLocked(s.Ledger, s.Finished)
-		leave, rules = l.attendance.selectDepartures(gone, s.Ledger), s.Ledger.Rules()
+		leave = l.attendance.selectDepartures(gone, s.Ledger)
 	})
 	l.exchanges.dropEndedSessions(l.sessions.workers)
 	for id := range l.attendance.held { // its absence is no sign of a slow machine
 		l.n.alarms.ResetRoundTime(id, l.sessions.leaseClock.read())
 	}
 	for _, g := range leave {
-		c := replica.NewLeave(rules, g.client, l.nextTimestamp(), g.why)
-		c.Seq = g.windowCount
+		c := ledger.Command{Kind: ledger.Leave, Time: l.nextTimestamp(), Client: g.client, Seq: g.windowCount, Why: g.why}
 		if err := l.proposeCommand(ctx, c); err != nil {
 			return err
 		}

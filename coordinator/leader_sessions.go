@@ -13,7 +13,6 @@ import (
 	"weir/config"
 	"weir/internal/finding"
 	"weir/internal/phase"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
@@ -343,9 +342,8 @@ func (t *sessionTable) replaceSession(old, w *workerSession, clients []protocol.
 	}
 }
 
-// dropUnhostedClients schedules the removal of clients that w no longer hosts. Workers of earlier releases
-// do not list those that keep failing, so they are added to h.
-func (t *sessionTable) dropUnhostedClients(w *workerSession, h *protocol.Hello, keepsFailing func(client uint32) bool) {
+// dropUnhostedClients schedules the removal of clients that w no longer hosts.
+func (t *sessionTable) dropUnhostedClients(w *workerSession, h *protocol.Hello) {
 	if slices.EqualFunc(w.clients, h.Clients, func(id uint32, m protocol.Member) bool { return id == m.Client }) {
 		return
 	}
@@ -357,9 +355,6 @@ func (t *sessionTable) dropUnhostedClients(w *workerSession, h *protocol.Hello, 
 		if h.Covers(client) && !hosted[client] && t.clientHosts.get(client) == w {
 			t.clientHosts.set(client, nil)
 			delete(t.joiningClients, client)
-			if !semantics.Has(h.Rules, semantics.LoggedStandings) && keepsFailing(client) {
-				h.Excluded = append(h.Excluded, client)
-			}
 			if !slices.Contains(h.Exhausted, client) && !slices.Contains(h.Excluded, client) {
 				t.scheduleDeparture(clientLastSeen{client, w.windowCountAtHeartbeat, ledger.LeftStopped})
 			}
@@ -406,7 +401,7 @@ func (t *sessionTable) removeExpiredSessionsLocked(run *ledger.Ledger, isFinishe
 	}
 	return slices.DeleteFunc(gone, func(c clientLastSeen) bool {
 		if !run.Standing(c.client).Present { // the log may still lack the reason
-			return c.isAbsent() || !semantics.Has(run.Rules(), semantics.LoggedStandings)
+			return c.isAbsent()
 		}
 		// planPresenceLocked lets the group of an exhausted member leave.
 		return !run.Started() || c.why == ledger.LeftExhausted && t.cfg.Run.Aggregate.Secure

@@ -193,7 +193,7 @@ func (q *updateQueue[T]) timestampAndPropose(ctx context.Context, u *update) err
 func (q *updateQueue[T]) recordArrival(u *update, now int64) {
 	q.proposedRoundByClient[u.client] = u.seq
 	u.report.Logged = q.assignmentLatencyNanos[u.client]
-	u.report.Waits = q.waits.collectWaits(q.cfg.Run.Rules(), u.client, &u.report)
+	u.report.Waits = q.waits.collectWaits(u.client, &u.report)
 	if !q.cfg.Run.PlansRounds() { // the log of any other run must stay readable by the release that began it
 		u.report.Overlapped = 0
 	}
@@ -350,7 +350,7 @@ func (q *updateQueue[T]) takeNextEvent() (u *update, tick bool, now int64) {
 		return nil, false, 0
 	}
 	at, first := int64(aggregate.Never), uint32(0)
-	isPaced := client.IsPaced(s.Ledger.Rules(), q.cfg.Run.Aggregate.Policy, q.cfg.Run.Local.Pipeline, true)
+	isPaced := client.IsPaced(q.cfg.Run.Aggregate.Policy, q.cfg.Run.Local.Pipeline, true)
 	for i := range uint32(len(s.Clients)) {
 		k := s.Ledger.Standing(i)
 		if !k.Awaited {

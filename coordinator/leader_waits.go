@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"weir/internal/busytime"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
 )
@@ -39,9 +38,6 @@ func (w *waitTracker) recordDecision(d *ledger.Decision, appliedAt time.Time, la
 }
 
 // collectWaits returns the waits to log with a client's report.
-func (w *waitTracker) collectWaits(rules ledger.Rules, client uint32, r *protocol.Report) protocol.Waits {
-	if !semantics.Has(rules, semantics.RecordedWaits) {
-		return protocol.Waits{}
-	}
+func (w *waitTracker) collectWaits(client uint32, r *protocol.Report) protocol.Waits {
 	return protocol.Waits{Process: r.ProcessWait, Evaluation: r.EvaluationWait, Function: w.functionNanosByClient[client]}
 }

@@ -124,10 +124,7 @@ func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, repl
 	case !isOwner:
 		return l.beginJoin(ctx, h, reply)
 	}
-	if s = l.renewSession(h, s); semantics.Has(min(s.Rules, h.Rules), semantics.ShortHeartbeats) {
-		s = l.exchanges.shortenReply(h, s)
-	}
-	l.replyToHeartbeat(reply, s)
+	l.replyToHeartbeat(reply, l.exchanges.shortenReply(h, l.renewSession(h, s)))
 	if !h.Leaving {
 		return nil
 	}
@@ -166,9 +163,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	returned := w.wasUnresponsive || l.sessions.isUnresponsive(w)
 	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.sessions.leaseClock.now, false, h.Step, h.Problem
 	w.isRestored, w.hasJoined, w.diskError = false, true, problem.Brief(h.DiskError)
-	if semantics.Has(h.Rules, semantics.ReportedDelays) {
-		w.delays = new(h.Delays)
-	}
+	w.delays = new(h.Delays)
 	w.recordScripts(h.Scripts)
 	w.nanosSinceJoin.Store(h.Joined)
 	w.lacksFinalModel, w.passingFindings = h.LacksFinalModel, l.findings.relayWorker(h)
@@ -190,7 +185,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 		w.joinedAtRunTime = max(s.Time, l.lastTimestamp)
 	}
 	l.attendance.recordHeartbeat(w, h, state.Ledger.Started())
-	l.sessions.dropUnhostedClients(w, h, l.failures.Aside)
+	l.sessions.dropUnhostedClients(w, h)
 	w.clients = slices.DeleteFunc(w.clients, h.Covers)
 	for _, m := range h.Clients {
 		w.clients = append(w.clients, m.Client)

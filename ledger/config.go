@@ -125,20 +125,5 @@ func (c Config) Validate() error {
 	if _, ok := c.Aggregate.Memory.(aggregate.MeanMemory); ok && c.Aggregate.Aggregator().ScalesWeights() {
 		errs = append(errs, errors.New("aggregate.memory: must be none, because mean would ignore the weights that aggregate.combine sets"))
 	}
-	if !semantics.Has(c.Rules, semantics.PrivacyAndClipping) && (c.separates() || c.Aggregate.Clips()) {
-		errs = append(errs, fmt.Errorf("aggregate: separation and combine clip are not available in a run that began under rules %d", c.Rules))
-	}
-	if _, ok := c.Aggregate.Memory.(aggregate.MeanMemory); ok && c.Staleness.UsesGap() && !semantics.Has(c.Rules, semantics.GapWithMemory) {
-		errs = append(errs, fmt.Errorf("staleness.kind: must be constant with an update memory in a run that began under rules %d", c.Rules))
-	}
-	if c.hasAutoWindow() && !semantics.Has(c.Rules, semantics.AutoWindow) {
-		errs = append(errs, fmt.Errorf("aggregate.window: auto is not available in a run that began under rules %d", c.Rules))
-	}
-	if c.Stop.Steps > 0 && !semantics.Has(c.Rules, semantics.StepBudget) {
-		errs = append(errs, fmt.Errorf("stop.steps: is not available in a run that began under rules %d", c.Rules))
-	}
-	if c.WeighsSteps && !semantics.Has(c.Rules, semantics.PooledMomentum) {
-		errs = append(errs, fmt.Errorf("outer.kind: pooled and aggregate.weights: steps are not available in a run that began under rules %d", c.Rules))
-	}
 	return errors.Join(append(errs, kind.Check(c.Aggregate), kind.Check(c.Staleness), kind.Check(c.Selection))...)
 }

@@ -33,8 +33,7 @@ type Fold[T vec.Float] struct {
 // Folds reports whether the run's updates can be pre-aggregated. They cannot if individual updates
 // are needed: by an external aggregation program, for per-client mirrors, or to clip them for privacy.
 func (m *Machine[T]) Folds() bool {
-	return semantics.Has(m.Ledger.Rules(), semantics.PreAggregation) &&
-		m.Model.updateBuffer == nil && !m.Model.codec.Mirrored() && m.Model.noise == nil
+	return m.Model.updateBuffer == nil && !m.Model.codec.Mirrored() && m.Model.noise == nil
 }
 
 var checksumTable = crc64.MakeTable(crc64.ECMA)

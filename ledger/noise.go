@@ -5,7 +5,6 @@ import (
 
 	"weir/aggregate"
 	"weir/compress"
-	"weir/internal/semantics"
 	"weir/privacy"
 	"weir/vec"
 )
@@ -22,11 +21,11 @@ const noiseStateVectors, noiseScratchVectors = 4, 2
 // this check only ensures that no caller can void the guarantee.
 func (m *Model[T]) enableNoise(c *Config) error {
 	_, isBuffered := c.Aggregate.Policy.(aggregate.FedBuff)
-	if !isBuffered || !semantics.Has(c.Rules, semantics.PrivacyAndClipping) || c.Stop.Versions == 0 ||
+	if !isBuffered || c.Stop.Versions == 0 ||
 		c.Aggregate.Weights != (aggregate.Identical{}) ||
 		c.Aggregate.MaxNorm.Value != 0 || c.Aggregate.Aggregator().ScalesWeights() ||
 		m.updateMemory != nil || m.updateBuffer != nil || m.codec.Mirrored() || m.numTrainableParams < m.codec.Dim() {
-		return errors.New("privacy.kind: client needs a new run with fedbuff, identical weights, plain sums and stop.versions, " +
+		return errors.New("privacy.kind: client needs a run with fedbuff, identical weights, plain sums and stop.versions, " +
 			"and without a norm bound, an update memory, mirrors or averaged statistics")
 	}
 	m.noise = privacy.NewMechanism[T](m.codec.Dim())

@@ -1,7 +1,6 @@
 package protocol
 
 // Timing is what a worker has measured of a round besides its download and its training, in nanoseconds.
-// Only runs with semantics.MeasuredPhases have it.
 type Timing struct {
 	// SentAt is when the update's upload began, on the clock of Sync.Stamp of the leader of Term.
 	Term   uint64

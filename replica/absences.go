@@ -7,7 +7,6 @@ import (
 
 	"weir/aggregate"
 	"weir/internal/finding"
-	"weir/internal/semantics"
 	"weir/internal/words"
 	"weir/ledger"
 	"weir/problem"
@@ -30,7 +29,7 @@ type Absences struct {
 // recordAbsences updates the absences for a decision.
 func (s *State[T]) recordAbsences(c *ledger.Command, d *ledger.Decision) {
 	a, l := &s.Journal.Absences, s.Ledger
-	if !semantics.Has(l.Rules(), semantics.LoggedStandings) || !l.Started() {
+	if !l.Started() {
 		return
 	}
 	isInCommit := func(u ledger.Update) bool { return u.Client == c.Client }
@@ -83,7 +82,7 @@ func (a *Absences) endAbsence(client uint32, version uint64) {
 // its simulation. Call it before the command's assignments are recorded.
 func (s *State[T]) checkAgreement(c *ledger.Command, d *ledger.Decision) {
 	j := s.Journal
-	if len(s.config.Clients.Durations) == 0 || j.Absences.HasLeftSimulation || !semantics.Has(s.Ledger.Rules(), semantics.LoggedStandings) {
+	if len(s.config.Clients.Durations) == 0 || j.Absences.HasLeftSimulation {
 		return
 	}
 	var cause finding.Evidence
@@ -113,7 +112,7 @@ func (j *Journal) listAbsenceFindings(l *ledger.Ledger, p *problem.Description) 
 		evidence := finding.Evidence{"count": a.Versions, "versions": l.Version(), "first": a.First, "last": a.Last}
 		addAtSites(finding.New(finding.AbsentSites, evidence), slices.Sorted(maps.Keys(a.HasMissed)))
 	}
-	hasScripts := p != nil && p.WantsFinalModel && semantics.Has(l.Rules(), semantics.AbsentScriptsAreNamed)
+	hasScripts := p != nil && p.WantsFinalModel
 	if away := j.Absences.FirstMissed; len(away) > 0 && hasScripts {
 		addAtSites(finding.New(finding.AbsentScripts, nil), slices.Sorted(maps.Keys(away)))
 	}

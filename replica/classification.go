@@ -3,7 +3,6 @@ package replica
 import (
 	"weir/internal/classify"
 	"weir/internal/diagnose"
-	"weir/internal/semantics"
 	"weir/problem"
 	"weir/protocol"
 	"weir/record"
@@ -21,31 +20,18 @@ func (c *Classification) Append(dst []byte) []byte {
 // maxClientConfusionCells bounds the clients' own confusion matrices in an entry.
 const maxClientConfusionCells = 1 << 16
 
-// Classify derives a version's class metrics from counts, which may be nil, in a run with the given
-// semantics version. It returns the metrics with those added, and the entry to record, or nil. It also
-// adds each client's class metrics to clients.
-func Classify[Version ~uint8 | ~int](rules Version, version uint64, metrics problem.Metrics, counts *classify.Counts,
-	clients []problem.Own,
-) (problem.Metrics, *Classification) {
-	if !semantics.Has(rules, semantics.ClassMetrics) {
-		return metrics, nil
-	}
+// Classify derives a version's class metrics from counts, which may be nil. It returns the metrics
+// with those added, and the entry to record, or nil. It also adds each client's class metrics to clients.
+func Classify(version uint64, metrics problem.Metrics, counts *classify.Counts, clients []problem.Own) (problem.Metrics, *Classification) {
 	byClient := map[int][][]int{}
-	applyRules := func(c *classify.Counts) *classify.Counts {
-		if semantics.Has(rules, semantics.StandardClassMetrics) {
-			return c
-		}
-		return &classify.Counts{Split: c.Split, Confusion: c.Confusion, Scores: c.Scores, SkipsUndefined: true}
-	}
 	for i := range clients {
 		if own := &clients[i]; own.Counts != nil {
-			own.Metrics, byClient[own.Client] = own.Metrics.WithCounts(applyRules(own.Counts)), own.Counts.Confusion
+			own.Metrics, byClient[own.Client] = own.Metrics.WithCounts(own.Counts), own.Counts.Confusion
 		}
 	}
 	if counts == nil {
 		return metrics, nil
 	}
-	counts = applyRules(counts)
 	report := counts.Report(version)
 	if classes := len(counts.Confusion); len(byClient) > 0 && len(byClient)*classes*classes <= maxClientConfusionCells {
 		report.ByClient = byClient

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"weir/config"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/record"
 	"weir/vec"
@@ -24,7 +23,7 @@ type LagMeter struct {
 
 // startLagMeter returns the meter of a run whose model is at version 0.
 func startLagMeter[T vec.Float](m *ledger.Model[T], c *config.Config) LagMeter {
-	if c.Compress.ForModel(len(m.Newest().X)).Down.IsLossless() || !semantics.Has(c.Rules(), semantics.RecordedDownloadLag) {
+	if c.Compress.ForModel(len(m.Newest().X)).Down.IsLossless() {
 		return LagMeter{}
 	}
 	sketch, _ := scanExactModel(m)

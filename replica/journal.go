@@ -10,7 +10,6 @@ import (
 	"weir/fleet"
 	"weir/internal/classify"
 	"weir/internal/finding"
-	"weir/internal/semantics"
 	"weir/internal/timeline"
 	"weir/ledger"
 	"weir/problem"
@@ -78,7 +77,7 @@ type Journal struct {
 
 	Classification *classify.Report // of the newest evaluation that had the counts of a classifier
 
-	RecordsDiscounts bool // see semantics.RecordedDiscounts; the next three fields are empty without it
+	RecordsDiscounts bool // false if the journal comes from a snapshot without the next three fields, which then stay empty
 	Discounts        DiscountTotals
 	Work             []LocalWork // by client; trailing zeros omitted
 	Dropouts         uint64      // number of simulated rounds that were lost to a dropout
@@ -146,7 +145,7 @@ type Open struct {
 // NewJournal returns the journal of a run. With nil rows it keeps only what the summary needs.
 func NewJournal(rows Rows, c config.Config) *Journal {
 	j := &Journal{Metrics: map[string]*record.Series{}, Private: c.Privacy.Enabled(), Balance: newBalance(c), rows: rows}
-	j.HasOverlap, j.RecordsDiscounts = c.HidesTransferTimes(), semantics.Has(c.Rules(), semantics.RecordedDiscounts)
+	j.HasOverlap, j.RecordsDiscounts = c.HidesTransferTimes(), true
 	j.StepRule = c.Local.StepRule()
 	if j.StepRule.ShortensSlowRounds && c.Clients.Machines != nil {
 		j.Speeds.Rule = j.StepRule

@@ -3,7 +3,6 @@ package replica
 import (
 	"strings"
 
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/record"
 )
@@ -13,11 +12,6 @@ const maxLostRounds = 1000
 
 // LostRounds lists the assigned rounds that ended without an update, and so have no row in updates.csv.
 type LostRounds []record.LostRound
-
-// listsLostRounds is false in a run that an earlier release began, whose list would be incomplete.
-func (r *Run[T]) listsLostRounds() bool {
-	return semantics.Has(r.Ledger.Rules(), semantics.VoidRoundsAreDropped)
-}
 
 func (all *LostRounds) add(client uint32, seq uint64, now int64, reason string) {
 	if len(*all) == maxLostRounds {

@@ -11,7 +11,7 @@ import (
 )
 
 // Observation is a log entry with what the leader has seen of the cluster's machines. It changes
-// only the record, never a decision. Only runs with semantics.RecordedMachines have such entries.
+// only the record, never a decision.
 type Observation struct {
 	Worker  string         `json:",omitempty"` // the worker that hosts Clients from now on
 	Clients []uint32       `json:",omitempty"`

@@ -14,8 +14,7 @@ import (
 // that is left of a round is unexplained. In a simulation nothing is left, and runs up to release 0.7.0 have
 // no measured upload: there it is all the time after the training.
 
-// hasPhasesFlag is set in an Admission's encoded Before field if protocol.Phases follow the other times. Only
-// runs with semantics.MeasuredPhases have it.
+// hasPhasesFlag is set in an Admission's encoded Before field if protocol.Phases follow the other times.
 const hasPhasesFlag = 1 << 28
 
 func flagPhases(p protocol.Phases) uint32 {

@@ -7,7 +7,6 @@ import (
 
 	"weir/internal/ending"
 	"weir/internal/finding"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/vec"
@@ -207,19 +206,18 @@ func (d *progressDecision[T]) decideWithoutRounds() Progress {
 		return Progress{Wait: d.newWait(d.findObstacle(hasPresent), mayReturn)}
 	}
 	_, hasBudgets := d.run.config.Privacy.Sample()
-	isCorrected := semantics.Has(l.Rules(), semantics.LoggedStandings)
 	switch {
 	case hasFinished && hasBudgets && hasPresent && l.CanAdvanceByTime():
 		return Progress{Wait: &Wait{Code: WaitForStopTime}}
 	case hasFinished && hasBudgets:
 		return newStop(ledger.StoppedByBudget)
-	case (hasFinished || isCorrected) && l.Gathered() > 0 && !d.run.config.Privacy.Enabled():
+	case l.Gathered() > 0 && !d.run.config.Privacy.Enabled():
 		return newFlush(l)
 	case hasFinished:
 		return newStop(ledger.StoppedByScripts)
-	case isCorrected && len(clients[Excluded]) > 0:
+	case len(clients[Excluded]) > 0:
 		return newStop(d.explainExclusions(clients[Excluded], hasPresent))
-	case isCorrected && hasPresent:
+	case hasPresent:
 		return newStop(ledger.StoppedByClients)
 	}
 	return Progress{Wait: &Wait{Code: WaitForAnyClient, Clients: append(clients[Excluded], clients[Retired]...)}}

@@ -136,7 +136,7 @@ func (s *State[T]) applyResume(e *Effect, resolved []byte) error {
 		s.Journal.Standings.readmitAll(s.Time)
 		resume = s.Ledger.ResumeAfterFailure
 	}
-	if s.Ledger.Stopped() == ledger.StoppedByScripts && semantics.Has(s.Ledger.Rules(), semantics.ExtendedScripts) {
+	if s.Ledger.Stopped() == ledger.StoppedByScripts {
 		s.Journal.readmitFinishedScripts(s.Time)
 	}
 	s.Journal.Target = nil

@@ -10,7 +10,6 @@ import (
 	"weir/internal/diagnose"
 	"weir/internal/ending"
 	"weir/internal/finding"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
@@ -54,14 +53,11 @@ func NewRun[T vec.Float](c config.Config, ledgerConfig ledger.Config, p *problem
 func (r *Run[T]) Decide(c ledger.Command, update ...[]byte) *ledger.Decision {
 	r.Journal.recordDeparture(&c)
 	r.Journal.Standings.record(&c, r.Ledger)
-	if r.listsLostRounds() {
-		r.Journal.Lost.recordLeave(&c, r.Ledger)
-	}
+	r.Journal.Lost.recordLeave(&c, r.Ledger)
 	if r.Ledger.IsResized(&c) && !r.Journal.HidesSizes {
 		r.Journal.raiseFinding(checkResize(&c, r.Ledger))
 	}
-	if c.Kind == ledger.Flush && c.Seq == r.Ledger.Version()+1 && len(r.Journal.Exhausted) == 0 && !r.Ledger.HasOpenRounds() &&
-		semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
+	if c.Kind == ledger.Flush && c.Seq == r.Ledger.Version()+1 && len(r.Journal.Exhausted) == 0 && !r.Ledger.HasOpenRounds() {
 		r.Journal.Absences.Flushes++
 	}
 	defer r.recordJoin(&c)
@@ -77,9 +73,7 @@ func (r *Run[T]) Admit(c ledger.Command, frames []compress.Frame) *ledger.Decisi
 func (r *Run[T]) tallyDecision(now int64, d *ledger.Decision) *ledger.Decision {
 	r.Journal.Cancelled += uint64(len(d.Cancel))
 	for _, a := range d.Cancel {
-		if r.listsLostRounds() {
-			r.Journal.Lost.add(a.Client, a.Seq, now, "cancelled")
-		}
+		r.Journal.Lost.add(a.Client, a.Seq, now, "cancelled")
 	}
 	if d.Stopped == ending.Target {
 		r.Journal.Target = &record.TimeToTarget{
@@ -167,8 +161,7 @@ func (r *Run[T]) Validated(version uint64, all []problem.Own) error {
 	if r.tracksCoverage() {
 		r.Journal.Coverage.Pending = all
 	}
-	if !r.evaluatesOwnData() && r.config.Clients.Maximum == 0 && !r.config.Problem.IsPrepared() &&
-		semantics.Has(r.Ledger.Rules(), semantics.LoggedStandings) {
+	if !r.evaluatesOwnData() && r.config.Clients.Maximum == 0 && !r.config.Problem.IsPrepared() {
 		r.Journal.Absences.countEvaluation(len(all))
 	}
 	if r.config.Problem.IsPrepared() && !r.Journal.Findings.Has(finding.MetricsDiffer) {

@@ -4,7 +4,6 @@ import (
 	"weir/aggregate"
 	"weir/config"
 	"weir/internal/finding"
-	"weir/internal/semantics"
 	"weir/kind"
 	"weir/ledger"
 )
@@ -26,7 +25,7 @@ type WindowCheck struct {
 func (w *WindowCheck) addCommit(commit *ledger.Commit, outerRate float64, l *ledger.Ledger, c *config.Config) (none finding.Finding) {
 	policy, _ := c.Aggregate.Policy.(aggregate.FedFix)
 	_, isUnbiased := c.Aggregate.Weights.(aggregate.Unbiased)
-	isJudged := policy.Period() > 0 && isUnbiased && semantics.Has(c.Rules(), semantics.ShortWindowWarning)
+	isJudged := policy.Period() > 0 && isUnbiased
 	if !isJudged || w.Warning != "" {
 		return none
 	}

@@ -3,7 +3,6 @@ package replica
 import (
 	"strings"
 
-	"weir/internal/semantics"
 	"weir/ledger"
 )
 
@@ -47,15 +46,6 @@ func (r *Run[T]) FindStanding(client uint32) Standing {
 	return Absent
 }
 
-// NewLeave returns the command by which a client leaves for a reason such as ledger.LeftExcluded. Nodes of
-// earlier releases take any reason for the end of a script, so their runs log no other.
-func NewLeave(rules ledger.Rules, client uint32, now int64, why string) ledger.Command {
-	if !isExhaustion(why) && !semantics.Has(rules, semantics.LoggedStandings) {
-		why = ""
-	}
-	return ledger.Command{Kind: ledger.Leave, Time: now, Client: client, Why: why}
-}
-
 func isExhaustion(why string) bool { return strings.HasPrefix(why, ledger.LeftExhausted) }
 
 // record updates the standings for a command that the ledger is about to apply.
@@ -72,7 +62,7 @@ func (s *Standings) record(c *ledger.Command, l *ledger.Ledger) {
 		setEntry(&s.Retired, c.Client, true)
 	case c.Kind == ledger.Leave && isExcluded:
 		setEntry(&s.Excluded, c.Client, process)
-	case c.Kind == ledger.Leave && (c.Why == ledger.LeftStopped || !semantics.Has(l.Rules(), semantics.LoggedStandings)):
+	case c.Kind == ledger.Leave && c.Why == ledger.LeftStopped:
 		setEntry(&s.StoppedAt, c.Client, c.Time)
 	}
 }

@@ -215,10 +215,9 @@ func (r *Run[T]) aggregationBias() record.Bias {
 	if missing := clients - len(achieved); len(achieved) > 0 && (missing > 0 || slices.Contains(target, 0)) {
 		achieved, target = append(achieved, make([]float64, missing)...), r.dataSharesOfAllClients()
 	}
-	b := record.Bias{Gini: aggregate.Gini(committed)}
-	b.IsOfOfferedWeights = r.config.Combines() && semantics.Has(l.Rules(), semantics.MarkedOfferedWeights)
+	b := record.Bias{Gini: aggregate.Gini(committed), IsOfOfferedWeights: r.config.Combines()}
 	knowsSizes := (r.Problem == nil || !r.Problem.Unweighted) && !r.Journal.HidesSizes
-	weighed := weighSharesByWork(achieved, target, fillInSamples(r.Journal.Work, l.Rules()))
+	weighed := weighSharesByWork(achieved, target, fillInSamples(r.Journal.Work))
 	if weighed != nil && knowsSizes && !ownsBlocks(&r.config) {
 		b.OfWeights, achieved = new(aggregate.TotalVariation(achieved, target)), weighed
 	}

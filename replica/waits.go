@@ -7,8 +7,7 @@ import (
 	"weir/protocol"
 )
 
-// hasWaitsFlag is set in an Admission's encoded Before field if protocol.Waits follow the report. Only runs
-// with semantics.RecordedWaits have it.
+// hasWaitsFlag is set in an Admission's encoded Before field if protocol.Waits follow the report.
 const hasWaitsFlag = 1 << 30
 
 func flagWaits(w protocol.Waits) uint32 {

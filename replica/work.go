@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"weir/aggregate"
-	"weir/internal/semantics"
-	"weir/ledger"
 )
 
 // LocalWork holds the totals of a client's admitted rounds.
@@ -28,9 +26,8 @@ func addLocalWork(all []LocalWork, client uint32, steps int, samples uint64, sca
 }
 
 // fillInSamples lets steps stand for samples if no client has reported any.
-func fillInSamples(all []LocalWork, rules ledger.Rules) []LocalWork {
-	if !semantics.Has(rules, semantics.StepsForUnknownSamples) ||
-		slices.ContainsFunc(all, func(w LocalWork) bool { return w.Samples > 0 }) {
+func fillInSamples(all []LocalWork) []LocalWork {
+	if slices.ContainsFunc(all, func(w LocalWork) bool { return w.Samples > 0 }) {
 		return all
 	}
 	all = slices.Clone(all)

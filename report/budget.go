@@ -87,9 +87,6 @@ func (c *Comparison) runGroupsByLabel(labels []string) ([]Pool, error) {
 	for _, label := range labels {
 		i := slices.IndexFunc(c.Pools, func(p Pool) bool { return p.Label == label })
 		if i < 0 {
-			i = slices.IndexFunc(c.Pools, func(p Pool) bool { return p.otherLabel == label })
-		}
-		if i < 0 {
 			return nil, fmt.Errorf("no run is named %q", label)
 		}
 		found = append(found, c.Pools[i])

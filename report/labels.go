@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"weir/config"
-	"weir/internal/semantics"
 	"weir/kind"
 )
 
@@ -22,22 +21,18 @@ func (c *Comparison) labelPools(runs []loadedRun) {
 		c.sharedChoices = runs[0].Summary.Choices
 		return
 	}
-	var current, former labeller
+	var namer labeller
 	var configs []config.Config
 	for _, p := range c.Pools {
 		l := runs[p.Runs[0]]
 		policy := l.Setting("aggregate.kind")
-		formerPolicy := policy
-		if l.Setting("aggregate.memory") == "mean" && policy != "adaptive" {
-			formerPolicy += " with memory"
-		}
 		if cfg, err := config.ParseStored(l.Config); err == nil && len(l.Config) > 0 {
 			if configs = append(configs, cfg); cfg.Policy() == "adaptive" {
 				policy = "adaptive"
 			}
 		}
-		current.runs = append(current.runs, l)
-		current.policies, former.policies = append(current.policies, policy), append(former.policies, formerPolicy)
+		namer.runs = append(namer.runs, l)
+		namer.policies = append(namer.policies, policy)
 	}
 	var differences []config.SettingDifference
 	if len(configs) == len(c.Pools) { // otherwise a config has a kind that only another build knows
@@ -46,21 +41,16 @@ func (c *Comparison) labelPools(runs []loadedRun) {
 			c.Pools[i].Varied = values
 		}
 	}
-	all := append(settingKeys(current.runs), runKindKey)
+	all := append(settingKeys(namer.runs), runKindKey)
 	varied := slices.DeleteFunc(slices.Clone(all), func(key string) bool {
 		return !slices.ContainsFunc(differences, func(d config.SettingDifference) bool { return d.Key == key && d.IsWritten })
 	})
-	former.runs = current.runs
-	labels, keys := current.chooseLabels(varied, []string{runKindKey}, all, []string{codeKey})
-	otherLabels, formerKeys := former.chooseLabels(all)
-	if !slices.ContainsFunc(runs, func(l loadedRun) bool { return semantics.Has(l.Rules, semantics.ExplainedSettings) }) {
-		labels, otherLabels, keys = otherLabels, labels, formerKeys // the programs of 0.4.0 know their runs by these
-	}
+	labels, keys := namer.chooseLabels(varied, []string{runKindKey}, all, []string{codeKey})
 	for i := range c.Pools {
-		c.Pools[i].Label, c.Pools[i].otherLabel = labels[i], otherLabels[i]
+		c.Pools[i].Label = labels[i]
 	}
 	c.Differences = slices.DeleteFunc(differences, func(d config.SettingDifference) bool { return slices.Contains(keys, d.Key) })
-	c.sharedChoices = findSharedChoices(current.runs)
+	c.sharedChoices = findSharedChoices(namer.runs)
 }
 
 // findSharedChoices returns the settings that weir has chosen alike for all runs.

@@ -17,8 +17,6 @@ type Pool struct {
 	Runs    []int               `json:"runs"`              // indices into Comparison.Runs
 	Methods string              `json:"methods,omitempty"` // the description of the runs
 	Figures map[string]Estimate `json:"figures"`
-
-	otherLabel string // the label in other releases, by which a sweep's file may name the pool too
 }
 
 // Estimate is the mean of a statistic over the runs of a pool, with its standard error.

@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"weir/config"
-	"weir/internal/semantics"
 	"weir/vec"
 )
 
@@ -18,7 +17,7 @@ var errEarlierEndSaved = errors.New("the checkpoint has the run's earlier end")
 
 func mustRepeatToEarlierEnd(cfg config.Config, opt Options) bool {
 	return opt.Resume && opt.EarlierStop != nil && opt.EarlierStop.Steps > 0 && cfg.Stop.Steps > 0 &&
-		opt.EarlierStop.Steps != cfg.Stop.Steps && semantics.Has(cfg.Rules(), semantics.BudgetChangesAtTheEnd)
+		opt.EarlierStop.Steps != cfg.Stop.Steps
 }
 
 // repeatToEarlierEnd runs under the earlier stop conditions, saves their end, and resumes from there. It opens the

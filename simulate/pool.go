@@ -58,11 +58,10 @@ func (f *flight[T]) before(o *flight[T]) bool {
 
 // workspace holds the training and encoding buffers of one pool goroutine.
 type workspace[T vec.Float] struct {
-	operator  problem.Operator[T]
-	codec     *compress.Codec[T]
-	encoder   *compress.Encoder[T]
-	rules     client.Rules
-	validates bool // semantics.ValidatedSimulations
+	operator problem.Operator[T]
+	codec    *compress.Codec[T]
+	encoder  *compress.Encoder[T]
+	rules    client.Rules
 }
 
 // train runs a flight's local training and returns the unencoded update.
@@ -94,7 +93,7 @@ func (b *workspace[T]) encodeUnlessPipelined(f *flight[T], delta []T) {
 }
 
 func (b *workspace[T]) validate(f *flight[T], delta []T) {
-	if f.err == nil && b.validates {
+	if f.err == nil {
 		f.err = client.Validate(&f.report, f.feedbackMemory, delta)
 	}
 }

@@ -18,7 +18,6 @@ import (
 	"weir/internal/finding"
 	"weir/internal/forkjoin"
 	"weir/internal/roster"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
@@ -177,9 +176,7 @@ func newRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options, p 
 	}
 	roundRules := client.NewRules(rules, cfg.Seed, cfg.Local.StepRule())
 	newWorkspace := func() *workspace[T] {
-		return &workspace[T]{
-			p.Operator(), r.codec, r.codec.NewEncoder(), roundRules, semantics.Has(rules.Rules, semantics.ValidatedSimulations),
-		}
+		return &workspace[T]{p.Operator(), r.codec, r.codec.NewEncoder(), roundRules}
 	}
 	r.pool = newPool(ctx, newWorkspace, r.codec.Dim(), cmp.Or(d.Rounds, runtime.GOMAXPROCS(0)), r.mayDiscardTrainedRounds())
 	parts := roundParts[T]{

@@ -97,7 +97,6 @@ func (k *clientStore[T]) restoreMemory(client uint32, b []byte) error {
 
 // settleOutcome tells a client the outcome of an update.
 func (k *clientStore[T]) settleOutcome(id uint32, c *client.Client[T], o protocol.Outcome) error {
-	c.Debts = !semantics.Has(k.replica.Ledger.Rules(), semantics.RefusalsAreDropped)
 	c.Ordinary = o.Reason == ledger.TooLarge && k.isOrdinaryClient(id) // only this reason needs the flag
 	c.Learn(protocol.Note{Outcomes: []protocol.Outcome{o}})
 	k.feedbackResetCount -= feedbackEpoch(c.Memory)

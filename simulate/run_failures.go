@@ -98,7 +98,7 @@ func (r *run[T]) removeIfExcluded(id uint32) error {
 		return nil
 	}
 	r.rounds.cancelRound(id)
-	return r.applyAndExecute(replica.NewLeave(r.replica.Ledger.Rules(), id, r.timeline.now, ledger.LeftExcluded))
+	return r.applyAndExecute(ledger.Command{Kind: ledger.Leave, Time: r.timeline.now, Client: id, Why: ledger.LeftExcluded})
 }
 
 // readmitClients forgets all failed rounds, as a restarted worker does.

@@ -2,7 +2,6 @@ package simulate
 
 import (
 	"weir/aggregate"
-	"weir/internal/semantics"
 	"weir/protocol"
 )
 
@@ -11,8 +10,7 @@ import (
 
 // scheduleExpiry queues the first expiry of a client's lease from a time on, if it has one.
 func (r *run[T]) scheduleExpiry(client uint32, from int64) {
-	if !semantics.Has(r.replica.Ledger.Rules(), semantics.IdleClientsExpire) || r.config.Local.Pipeline > 0 ||
-		aggregate.WaitsForAll(r.config.Aggregate.Policy) {
+	if r.config.Local.Pipeline > 0 || aggregate.WaitsForAll(r.config.Aggregate.Policy) {
 		return
 	}
 	if at := r.fleet.Expires(client, from, protocol.Lease); at != aggregate.Never {

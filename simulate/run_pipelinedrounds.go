@@ -116,7 +116,7 @@ func (r *pipelinedRounds[T]) newClient(id uint32) client.Client[T] {
 	depth := r.config.Local.Pipeline
 	return client.Client[T]{
 		Codec: r.codec, Pipeline: depth, Memory: r.clients.feedbackMemories.Take(id),
-		Paced: client.IsPaced(r.replica.Ledger.Rules(), r.config.Aggregate.Policy, depth, len(r.config.Clients.Durations) > 0),
+		Paced: client.IsPaced(r.config.Aggregate.Policy, depth, len(r.config.Clients.Durations) > 0),
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 
 	"weir/client"
 	"weir/compress"
@@ -87,7 +86,7 @@ func (r *roundParts[T]) collectResult(f *flight[T]) error {
 		return nil
 	case failure != nil:
 		f.failureReason = failure.What
-	case isVoid, f.err == nil && (math.IsNaN(f.report.Loss) || math.IsInf(f.report.Loss, 0)): // 0.3.0 checked only the loss, and only here
+	case isVoid:
 		f.failureReason = nonFiniteFailureMessage
 	case errors.Is(f.err, context.Canceled):
 		return context.Canceled

@@ -163,7 +163,7 @@ func (r *run[T]) evaluate(v *ledger.Version[T]) (problem.Metrics, error) {
 	defer model.Release(model.Hold(v))
 	if r.config.Evaluate.By != "clients" {
 		metrics, counts, err := problem.EvaluateWithCounts(context.Background(), r.problem, v.Number, v.X, r.pool.parallelFor)
-		metrics, classification := replica.Classify(r.replica.Ledger.Rules(), v.Number, metrics, counts, nil)
+		metrics, classification := replica.Classify(v.Number, metrics, counts, nil)
 		r.replica.Classified(classification)
 		return metrics, err
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/semantics"
 	"weir/vec"
 )
 
@@ -16,12 +15,8 @@ func (p *Pool[T]) showsDivergence(values map[string]float64, version uint64, x [
 	if loss, hasLoss := values["loss"]; hasLoss {
 		return !isFinite(loss)
 	}
-	rules := p.run.Rules.Number()
-	if !semantics.Has(rules, semantics.UndefinedMetrics) {
-		return true
-	}
 	isTrained := version > 0 // an initial model often predicts a constant, for which a correlation is undefined
-	if isTrained && semantics.Has(rules, semantics.PrimaryMetricsDiverge) && p.hasUndefinedPrimaryMetric(values) {
+	if isTrained && p.hasUndefinedPrimaryMetric(values) {
 		return true
 	}
 	return p.lacksFiniteLoss(values) || !vec.Finite(x)

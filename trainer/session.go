@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"weir/internal/finding"
-	"weir/internal/semantics"
 	"weir/problem"
 )
 
@@ -257,7 +256,7 @@ func (s *session) handshake(in *bufio.Reader) error {
 		return newProtocolError("sent an invalid model description: %w", err)
 	}
 	p.Warnings, p.CanOverlap = s.pool.run.listUnusedFunctions(d.Functions), s.pool.run.MayOverlap && d.FollowsOverlap
-	if d.Timeline != nil && semantics.Has(s.pool.run.Rules.Number(), semantics.DataSamples) {
+	if d.Timeline != nil {
 		p.DataSample = problem.NewDataSample(uint32(s.number), d.Timeline.DataSample)
 	}
 	if err := s.pool.registerDescription(d.Float, p); err != nil {
@@ -281,7 +280,7 @@ func (s *session) handshake(in *bufio.Reader) error {
 	if err := s.allocateSlots(d.Dim * d.Float / 8); err != nil {
 		return err
 	}
-	s.progress.startsOver = d.StartsOver && semantics.Has(s.pool.run.Rules.Number(), semantics.CrashLoopsEnd)
+	s.progress.startsOver = d.StartsOver
 	s.pool.markReady(s)
 	return nil
 }

@@ -15,7 +15,6 @@ import (
 
 	"weir/internal/finding"
 	"weir/internal/safetensors"
-	"weir/internal/semantics"
 	"weir/problem"
 	"weir/vec"
 )
@@ -242,7 +241,7 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 	if p.run.LR != nil {
 		m.LR = p.run.LR(r)
 		// If the rate has underflowed, omitting the field would select the base rate.
-		if m.LR == 0 && semantics.Has(p.run.Rules.Number(), semantics.ZeroLearningRate) {
+		if m.LR == 0 {
 			m.LR = math.SmallestNonzeroFloat64
 		}
 	}

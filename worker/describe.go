@@ -8,7 +8,6 @@ import (
 
 	"weir/compress"
 	"weir/config"
-	"weir/internal/semantics"
 	"weir/problem"
 	"weir/protocol"
 	"weir/record"
@@ -143,7 +142,7 @@ func (s *initialModelSender[T]) publishFrames(ctx context.Context, first, end in
 // addCodeDigest returns the description with one digest of this machine's source files. Neither their
 // text nor their names leave the site. A private run sends none, since it would confirm a guess at a file.
 func addCodeDigest(d problem.Description, run config.Config) *problem.Description {
-	if semantics.Has(run.Rules(), semantics.RecordedCode) && !run.Privacy.Enabled() {
+	if !run.Privacy.Enabled() {
 		d.CodeDigest = record.ListPrograms(run).HashAll().Sum()
 	}
 	return &d

@@ -153,7 +153,8 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 	w.stateStore.lastPeriodicCheckVersion = w.leader.newestKnownVersion.Version
 	ordinary := d.Ordinary()
 	for _, c := range w.clients {
-		c.Ordinary = ordinary(c.id)
+		c.Ordinary, c.DropsRefusals = ordinary(c.id), true
+		c.Paced = client.IsPaced(w.Run.Aggregate.Policy, c.Pipeline, w.requiresExactBaseVersion)
 	}
 	w.emulator.expectedCycleNanosByClient = make([]int64, d.Clients()) // 0 lets the ledger measure the cycle times
 	if cfg.emulatesSpeed() || w.requiresExactBaseVersion {

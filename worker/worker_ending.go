@@ -13,7 +13,6 @@ import (
 
 	"weir/client"
 	"weir/internal/finding"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/privacy/budget"
 	"weir/problem"
@@ -49,7 +48,7 @@ func (w *worker[T]) markFinished(c *hostedClient[T]) {
 
 // forgetFinishedScripts lets the scripts train again, if they have ended the run that is now extended.
 func (f *folderInfo) forgetFinishedScripts(dir string) error {
-	if f.Stopped != ledger.StoppedByScripts || f.Rules == nil || !semantics.Has(*f.Rules, semantics.ExtendedScripts) {
+	if f.Stopped != ledger.StoppedByScripts {
 		return nil
 	}
 	names, err := fs.Glob(os.DirFS(dir), "client-*.finished")

@@ -9,9 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"weir/client"
 	"weir/internal/build"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/transport"
@@ -167,11 +165,6 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	if g.answer.Rival != "" {
 		w.Log.Warn("a second process tried to join under this worker's name, and was refused",
 			zap.String("process", protocol.Place(g.answer.Rival)))
-	}
-	for _, c := range w.clients {
-		c.Debts = !semantics.Has(g.answer.Rules, semantics.RefusalsAreDropped)
-		c.DropsRefusals = semantics.Has(g.answer.Rules, semantics.VoidRoundsAreDropped)
-		c.Paced = client.IsPaced(g.answer.Rules, w.Run.Aggregate.Policy, c.Pipeline, w.requiresExactBaseVersion)
 	}
 	w.emulator.runFastestStepNanos = g.answer.Step
 	if err := w.identity.description.CompareFrozen(g.answer.Frozen); err != nil {

@@ -11,7 +11,6 @@ import (
 	"go.uber.org/zap"
 
 	"weir/compress"
-	"weir/internal/semantics"
 	"weir/problem"
 	"weir/protocol"
 	"weir/record"
@@ -267,7 +266,7 @@ func (a *taskJob[T]) measureModel(ctx context.Context, x []T) (err error) {
 		var all []problem.Own
 		all, err = problem.Validate(ctx, a.problem, a.prepareValidations(a.result.Task.Evaluate-1), x, each)
 		for i := range all {
-			all[i].Counts = a.discloseCounts(all[i].Counts)
+			all[i].Counts = a.cfg.Rules.discloseCounts(all[i].Counts)
 		}
 		sum := problem.SumOf(all)
 		a.result.Metrics, a.result.Samples = sum.Mean(), sum.Weights()
@@ -278,7 +277,7 @@ func (a *taskJob[T]) measureModel(ctx context.Context, x []T) (err error) {
 		}
 	} else {
 		a.result.Metrics, a.result.Counts, err = problem.EvaluateWithCounts(ctx, a.problem, a.result.Task.Evaluate-1, x, each)
-		a.result.Counts = a.discloseCounts(a.result.Counts)
+		a.result.Counts = a.cfg.Rules.discloseCounts(a.result.Counts)
 	}
 	return err
 }
@@ -303,12 +302,4 @@ func (a *taskJob[T]) prepareValidations(version uint64) []problem.Validation {
 		all[i] = problem.Validation{Client: int(c.id), Version: version, State: states[c.id], Position: a.result.Task.Position}
 	}
 	return all
-}
-
-// discloseCounts returns the counts that may leave the site. A run of an earlier release gets no exact areas.
-func (a *taskJob[T]) discloseCounts(c *problem.Counts) *problem.Counts {
-	if c = a.cfg.Rules.discloseCounts(c); c != nil && !semantics.Has(a.cfg.Run.Rules(), semantics.StandardClassMetrics) {
-		c.Exact = nil
-	}
-	return c
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/semantics"
 	"weir/protocol"
 )
 
@@ -28,7 +27,7 @@ type roundPhases struct {
 }
 
 func measuresPhases(run *config.Config) bool {
-	return semantics.Has(run.Rules(), semantics.MeasuredPhases) && !run.HidesTransferTimes() && len(run.Clients.Durations) == 0
+	return !run.HidesTransferTimes() && len(run.Clients.Durations) == 0
 }
 
 // recordReply takes the leader's answer to a heartbeat.

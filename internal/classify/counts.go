@@ -33,8 +33,6 @@ type Counts struct {
 	// Exact has the areas from before Disclose merged the bins, by quantity; nil if no bins were merged.
 	// In a pool of such counts it is empty.
 	Exact map[string]float64 `json:",omitzero"`
-	// SkipsUndefined leaves a class out of a macro average if its ratio is 0/0, as release 0.4.0 did.
-	SkipsUndefined bool `json:"-"`
 }
 
 // Histogram lists the non-empty bins of a score, in increasing order.

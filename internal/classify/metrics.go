@@ -36,7 +36,7 @@ func (c *Counts) Metrics() iter.Seq2[string, float64] {
 			continue
 		}
 		f1.add(2 * correct / (actual + predicted))
-		if len(row) > 2 && actual+predicted > 0 && !c.SkipsUndefined {
+		if len(row) > 2 && actual+predicted > 0 {
 			actual, predicted = max(1, actual), max(1, predicted)
 		}
 		precision.add(correct / predicted)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"weir/internal/semantics"
 	"weir/internal/words"
 	"weir/kind"
 	"weir/problem"
@@ -36,9 +35,6 @@ func (p *Problem) announceGuesses(c Config, r *problem.Run) {
 	if n := p.unknownTestRows; n > 0 {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("the test data has %s with a label that no training sample has: "+
 			"they lower the accuracy, and are in no other metric", words.Count(n, "row")))
-	}
-	if !semantics.Has(r.Rules.Number(), semantics.ExplainedSettings) {
-		return
 	}
 	p.Choices = slices.DeleteFunc(slices.Clone(p.dataSet.Guesses), func(s kind.ResolvedSetting) bool {
 		return r.Validation && s.Key == "problem.test"

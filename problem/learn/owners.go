@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/semantics"
 	"weir/internal/words"
 	"weir/kind"
 	"weir/problem"
@@ -51,9 +50,7 @@ func (p *Problem) announcePartition(c Config, set *dataset.Set, r *problem.Run) 
 	if r.Cluster && len(strings.Join(names, `","`)) > maxSentNameBytes {
 		names, text = nil, text+"; only a simulation records that many names"
 	}
-	if semantics.Has(r.Rules.Number(), semantics.DescribedPartitions) {
-		p.Partition, p.ClientNames = text, names
-	}
+	p.Partition, p.ClientNames = text, names
 }
 
 func countRowsWithoutOwner(set *dataset.Set) int {

@@ -9,7 +9,6 @@ import (
 	"weir/aggregate"
 	"weir/internal/finding"
 	"weir/internal/json"
-	"weir/internal/semantics"
 	"weir/kind"
 	"weir/problem"
 	"weir/trainer"
@@ -34,9 +33,7 @@ func OpenCombiner[T vec.Float](
 		}
 		if own, ok := problemConfig.(Config); ok {
 			c.Command, c.Folder = own.Command, own.Folder
-			if semantics.Has(r.Rules.Number(), semantics.ArgsForAggregation) {
-				run.Args = json.PreserveFloats(own.Args)
-			}
+			run.Args = json.PreserveFloats(own.Args)
 		}
 	}
 	if len(c.Command) == 0 || c.Command[0] == "" {

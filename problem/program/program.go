@@ -13,7 +13,6 @@ import (
 
 	"weir/internal/json"
 	"weir/internal/safetensors"
-	"weir/internal/semantics"
 	"weir/kind"
 	"weir/problem"
 	"weir/trainer"
@@ -131,9 +130,6 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 	run.PrivateSGD, run.ChangedLocalKeys, run.NeedsESS = r.PrivateSGD, r.ChangedLocalKeys, r.NeedsESS
 	run.IsUnlimited, run.StepBudget = r.IsUnlimited, r.StepBudget
 	run.DecidingMetrics = strings.Fields(r.Best + " " + r.Target)
-	if !semantics.Has(r.Rules.Number(), semantics.FloatArgs) {
-		run.Args = c.Args
-	}
 	start, err := safetensors.OpenOptional(r.Start, r.Cluster)
 	if err != nil {
 		return nil, problem.Fault("problem.start", "%w", err)
@@ -145,7 +141,7 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 		Logs: r.Logs, Print: r.Print, PrintsErrors: r.PrintsErrors, Warn: r.Warn, ShowSteps: r.ShowSteps, ShowPhases: r.ShowPhases,
 		Isolate: c.Isolate && len(r.Attached) == 0, Hosted: r.Hosted, Env: append(trainerEnv(), r.Env...),
 		ExitTimeout:         time.Duration(c.ExitTimeout),
-		HonoursThreadLimits: c.Threads == 0 && semantics.Has(r.Rules.Number(), semantics.ExportedThreadLimits),
+		HonoursThreadLimits: c.Threads == 0,
 	}
 	if trainerConfig.Threads == 0 && c.Processes == 0 && len(c.Devices) == 0 {
 		trainerConfig.Threads = 1 // results may depend on the thread count, so it must be equal in simulations and on all machines

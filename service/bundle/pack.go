@@ -92,7 +92,7 @@ func listContents(file string, cfg config.Config, model, modelName string) (b Bu
 		}
 		return path
 	})
-	b.Order.Nonce, b.config = rand.Text(), cfg.WrittenForBundle()
+	b.Order.Nonce, b.config = rand.Text(), cfg.Written()
 	b.Files, err = selectFiles(root, wanted)
 	return b, root, err
 }

@@ -29,7 +29,7 @@ func Repack(folder string, cfg config.Config, model string) (b Bundle, err error
 		b.referencedFiles = append(b.referencedFiles, referencedFile{key, filepath.ToSlash(name)})
 		return filepath.Join(FilesFolder, name)
 	})
-	b.Order.Nonce, b.config = rand.Text(), cfg.WrittenForBundle()
+	b.Order.Nonce, b.config = rand.Text(), cfg.Written()
 	add := func(name, path string) error {
 		info, err := os.Lstat(path)
 		if err != nil {

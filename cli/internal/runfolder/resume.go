@@ -14,7 +14,6 @@ import (
 	"weir/config"
 	"weir/internal/dirlock"
 	"weir/internal/ending"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/record"
 )
@@ -142,7 +141,7 @@ func AdviseAfterScripts(dir string, stop config.Stop, versions uint64) string {
 	stored, _ := config.ReadFile(path) // the caller has loaded it
 	before, err := config.StopOf(stored)
 	switch {
-	case err != nil || record.OnCluster(dir) && !semantics.Has(config.RulesOf(stored), semantics.ExtendedScripts):
+	case err != nil:
 		return fmt.Sprintf("start a new run from %s, with --set problem.start=%s", path, filepath.Join(dir, record.ResultFiles[0]))
 	case stop == before || stop.Versions > 0 && uint64(stop.Versions) <= versions:
 		return fmt.Sprintf("to train for longer, lengthen the scripts, and set a new limit, such as --set stop.versions=%d",

@@ -8,7 +8,6 @@ import (
 	"weir/cli/console"
 	"weir/config"
 	"weir/internal/ending"
-	"weir/internal/semantics"
 	"weir/problem/program"
 	"weir/record"
 	"weir/schedule"
@@ -62,9 +61,6 @@ func (s Steering) LoadConfigFrom(path, dir string, minVersion uint64) (cfg confi
 	switch {
 	case err != nil:
 		return cfg, "", err
-	case !semantics.Has(cfg.Rules(), semantics.RateChanges):
-		return cfg, "", console.Usagef("--set local.lr: would make it another run, since weir 0.6.0 or earlier began this one: " +
-			"give a new run the model as problem.start")
 	case config.IsStopCondition(by) && !s.ChangesStop():
 		return cfg, "", console.Usagef("--set local.lr: the run is over, and another rate for its past rounds would make it another run: "+
 			"to train further with that rate, also set a later stop.%s", by)

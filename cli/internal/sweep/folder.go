@@ -17,7 +17,6 @@ import (
 	"weir/config"
 	"weir/internal/dirlock"
 	"weir/internal/words"
-	"weir/ledger"
 	"weir/record"
 )
 
@@ -28,18 +27,15 @@ type sweepFolder struct {
 	mu        sync.Mutex
 	digests   runfolder.FileDigests
 	isIndexed map[string]bool     // by the run's folder
-	hasName   map[string]bool     // by the names of the runs
 	folders   map[string][]string // by the text of their config
 	changed   map[string]string   // by config: an input file that has changed since a run of it began
-	// rules is the oldest semantics version of the reusable runs; the whole sweep follows it, to stay comparable.
-	rules ledger.Rules
 }
 
 // openFolder indexes the runs in dir.
 func openFolder(dir, dataDir string) (*sweepFolder, error) {
 	f := &sweepFolder{
-		dir: dir, dataDir: dataDir, digests: runfolder.FileDigests{}, rules: ledger.NewestRules,
-		isIndexed: map[string]bool{}, hasName: map[string]bool{}, folders: map[string][]string{}, changed: map[string]string{},
+		dir: dir, dataDir: dataDir, digests: runfolder.FileDigests{},
+		isIndexed: map[string]bool{}, folders: map[string][]string{}, changed: map[string]string{},
 	}
 	return f, f.indexNewRuns()
 }
@@ -68,15 +64,13 @@ func (f *sweepFolder) indexNewRuns() error {
 		if err != nil {
 			return err
 		}
-		f.isIndexed[run], f.hasName[cfg.Name] = true, true
+		f.isIndexed[run] = true
 		text := string(cfg.YAML())
 		if file != "" {
 			f.changed[text] = filepath.Base(file)
 			continue
 		}
-		if f.folders[text] = append(f.folders[text], run); isReusable(run) {
-			f.rules = min(f.rules, cfg.Rules())
-		}
+		f.folders[text] = append(f.folders[text], run)
 	}
 	return nil
 }

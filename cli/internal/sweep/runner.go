@@ -16,7 +16,6 @@ import (
 	"weir/config"
 	"weir/internal/finding"
 	"weir/internal/words"
-	"weir/ledger"
 	"weir/problem"
 	"weir/problem/program"
 	"weir/record"
@@ -62,20 +61,11 @@ func (c *Runner) SimulateAll(ctx context.Context, term console.Terminal, configs
 	runs := make([]*record.Loaded, len(indices))
 	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(c.countJobs(configs[0]))
-	rules, numbers := folder.rules, numberRunsByName(configs)
-	if rules != ledger.NewestRules {
-		p.printNotice(fmt.Errorf("an earlier release began %s, so its runs keep rules %d and their defaults; for the current ones, choose another --out",
-			dir, rules))
-	}
+	numbers := numberRunsByName(configs)
 	c.guessesTest = map[[2]string]bool{}
 	reused := 0
 	for i, index := range indices {
-		cfg := configs[index]
-		if kept, err := cfg.WithDefaultsOf(rules); err == nil { // this fails if that release did not support the config
-			cfg = kept
-		}
-		cfg.Name = folder.findStoredName(cfg.Name)
-		cfg = c.requestMetric(cfg)
+		cfg := c.requestMetric(configs[index])
 		// Runs are opened in order, because a run whose folder is taken gets the next free number.
 		run, j, release, err := c.openRun(running, folder, p, cfg, numbers[index])
 		if run != nil {

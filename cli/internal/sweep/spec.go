@@ -6,6 +6,7 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"weir/cli/console"
@@ -104,7 +105,7 @@ func (s Spec) ExpandConfigs(file string, overrides, over []string) (all []config
 			}
 			sets := append(slices.Concat(r.Set, overrides), fmt.Sprintf("seed=%d", seed))
 			if r.Name != "" {
-				sets = append(sets, formatNameOverride(r.Name))
+				sets = append(sets, "name="+strconv.Quote(strings.TrimSpace(r.Name)))
 			}
 			for _, own := range grid {
 				found, err := LoadVariants(path, sets, [][]string{own}) // the last variant has this grid point's overrides

@@ -13,10 +13,42 @@ import (
 	"weir/ledger"
 )
 
-// Releases up to 0.5.0 refuse originSection, and state its content in comments. So do the configs
-// that their processes must read: those of their own runs, of logs and of bundles.
+// migrate converts a config that an earlier release has stored, so that it means today what it meant
+// then. Only the keys that such a config lacks are left to upgradeStoredConfig.
+func (s *source) migrate(o *storedOrigin, hasOriginSection bool) {
+	isOfRun := s.values.isResolved() && filepath.Base(s.file) == storedConfigName
+	if isOfRun && o.rules == semantics.Release010 && !hasOriginSection {
+		for _, key := range freeFormSections() { // 0.1.0 wrote 1000.0 for a value that its trainer got as an integer
+			rewriteWholeFloats(s.values[key].node)
+		}
+	}
+	// Up to 0.4.0, no config states what fedbuff with an update memory means.
+	switch {
+	case o.policy != meansWhatIsSet || o.rules > semantics.Release040:
+	case o.rules == semantics.Release040:
+		o.policy = meansAdaptive
+	case o.listsDefaults || isOfRun:
+		o.policy = meansFedBuff
+	}
+}
 
-// The comments that those releases parse.
+// rewriteWholeFloats turns each whole number among the values below n into an integer.
+func rewriteWholeFloats(n *yaml.Node) {
+	if n == nil {
+		return
+	}
+	if n.Kind == yaml.ScalarNode && !isQuoted(n) {
+		n.Value = normaliseInteger(n.Value)
+	}
+	for i, child := range n.Content {
+		if isKey := n.Kind == yaml.MappingNode && i%2 == 0; !isKey {
+			rewriteWholeFloats(child)
+		}
+	}
+}
+
+// The comments of a stored config. They state the content of originSection in a file without it: up to
+// release 0.5.0 in config.yaml, and up to 0.9.0 in a bundle.
 const (
 	defaultMarksHeader            = `# Values with the mark "default" follow from the others. A changed one counts as chosen.`
 	semanticsVersionCommentFormat = "# The run began under rules %d.\n"
@@ -29,7 +61,7 @@ const (
 )
 
 // readOriginComments returns the origin of a file without originSection.
-func readOriginComments(path string, text []byte, file settings) storedOrigin {
+func readOriginComments(text []byte, file settings) storedOrigin {
 	head := listHeadComments(text)
 	o := storedOrigin{listsDefaults: slices.Contains(head, defaultMarksHeader+"\n"), movedFrom: map[string]*yaml.Node{}}
 	if o.rules = file.inferRules(); o.listsDefaults { // release 0.2.0 marked defaults, and stated no rules
@@ -50,16 +82,10 @@ func readOriginComments(path string, text []byte, file settings) storedOrigin {
 			}
 		}
 	}
-	// The config.yaml of an earlier release's run means what that release ran.
 	switch {
 	case slices.Contains(head, adaptiveComment):
 		o.policy = meansAdaptive
 	case slices.Contains(head, fedBuffComment):
-		o.policy = meansFedBuff
-	case semantics.Has(o.rules, semantics.StatedFedBuff):
-	case semantics.Has(o.rules, semantics.CautiousSteps):
-		o.policy = meansAdaptive
-	case o.listsDefaults || file.isResolved() && filepath.Base(path) == storedConfigName:
 		o.policy = meansFedBuff
 	}
 	return o
