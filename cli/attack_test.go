@@ -23,6 +23,7 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/coordinator/web"
+	"weir/internal/build"
 	"weir/internal/suite"
 	"weir/keys"
 	"weir/problem"
@@ -453,7 +454,9 @@ func members(clients ...uint32) (all []protocol.Member) {
 
 // hellos sends a heartbeat with a configuration that is none.
 func hellos(text string) func(*mallory) {
-	hello := protocol.Encode(protocol.Hello{Worker: "mallory", Process: mallorysProcess, Config: text, Clients: members(4, 5)})
+	hello := protocol.Encode(protocol.Hello{
+		Release: build.Number, Worker: "mallory", Process: mallorysProcess, Config: text, Clients: members(4, 5),
+	})
 	return func(m *mallory) { m.ask(m.subjects.Hello(), m.inbox, hello) }
 }
 
@@ -474,7 +477,7 @@ func (s *siege) take() {
 
 // greet sends a heartbeat as honest workers do, and returns where mallory's clients stand.
 func (m *mallory) greet(config string) []protocol.Note {
-	h := protocol.Hello{Worker: "mallory", Process: mallorysProcess, Config: config, Clients: members(m.s.own...)}
+	h := protocol.Hello{Release: build.Number, Worker: "mallory", Process: mallorysProcess, Config: config, Clients: members(m.s.own...)}
 	answer, err := m.Request(m.subjects.Hello(), protocol.Encode(h), time.Second)
 	var sync protocol.Sync
 	if err != nil || protocol.Decode(answer.Data, &sync) != nil {
@@ -489,7 +492,7 @@ func (m *mallory) greet(config string) []protocol.Note {
 // takeover names the others' clients as its own.
 func (m *mallory) takeover() {
 	m.ask(m.subjects.Hello(), m.inbox,
-		protocol.Encode(protocol.Hello{Worker: "mallory", Process: mallorysProcess, Clients: members(0, 1, 2, 3, 4, 5)}))
+		protocol.Encode(protocol.Hello{Release: build.Number, Worker: "mallory", Process: mallorysProcess, Clients: members(0, 1, 2, 3, 4, 5)}))
 }
 
 // deputy has nodes answer where it may not publish itself.
@@ -499,7 +502,8 @@ func (m *mallory) deputy() {
 		m.subjects.Worker("worker-1", "p"),
 	} {
 		m.ask(m.subjects.Fetch(), reply, protocol.Encode(protocol.Want{}))
-		m.ask(m.subjects.Hello(), reply, protocol.Encode(protocol.Hello{Worker: "mallory", Process: mallorysProcess, Clients: members(4)}))
+		m.ask(m.subjects.Hello(), reply,
+			protocol.Encode(protocol.Hello{Release: build.Number, Worker: "mallory", Process: mallorysProcess, Clients: members(4)}))
 	}
 }
 

@@ -32,7 +32,6 @@ import (
 type queryFlags struct {
 	At        []string `placeholder:"URL" help:"Address of a coordinator node, such as http://10.0.0.1:8080. If several are given, all are queried, and the view of the most recent leader is shown."`
 	Folder    string   `arg:"" optional:"" name:"run" help:"Folder of a run started by weir up on this machine, or the address of a submitted run, such as team:17."`
-	Dir       string   `hidden:"" help:"The run's folder; kept for compatibility with earlier releases."`
 	Keys      string   `placeholder:"DIR" help:"The operator's or a node's key folder, for a cluster with keys."`
 	TokenFile string   `placeholder:"F" help:"File with the HTTP token, instead of the one in --keys."`
 }
@@ -111,8 +110,7 @@ func (f queryFlags) newClient() (*web.StatusClient, error) {
 
 // nodeURLs returns the HTTP addresses of the nodes.
 func (f queryFlags) nodeURLs() ([]string, error) {
-	run := cmp.Or(f.Folder, f.Dir)
-	switch {
+	switch run := f.Folder; {
 	case run != "" && len(f.At) > 0:
 		return nil, console.Usagef("%s is a run on this machine, --at names nodes anywhere: give one of them", run)
 	case run != "":

@@ -127,7 +127,7 @@ func TestStatusOfACluster(t *testing.T) {
 	}
 	var out strings.Builder
 	var got web.Status
-	code := run([]string{"status", "--dir", dir, "--json"}, console.Terminal{Out: &out, Err: io.Discard})
+	code := run([]string{"status", dir, "--json"}, console.Terminal{Out: &out, Err: io.Discard})
 	if err := json.Unmarshal([]byte(out.String()), &got); err != nil || code != 0 {
 		t.Fatalf("exit status %d, %v", code, err)
 	}

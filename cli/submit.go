@@ -162,7 +162,7 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 			return b, err
 		}
 	}
-	seats, members, err := c.listSites(ctx, l)
+	seats, err := c.listSites(ctx, l)
 	if err != nil {
 		return b, err
 	}
@@ -172,7 +172,7 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 			return b, err
 		}
 	}
-	if err := c.loadConfigForSiteData(cfg, seats, members); err != nil {
+	if err := c.loadConfigForSiteData(cfg, seats); err != nil {
 		return b, err
 	}
 	if err := flower.PrepareAppForSites(term, c.Config, c.Set, cfg); err != nil {

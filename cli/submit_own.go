@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -22,15 +21,11 @@ import (
 	"weir/service/member"
 )
 
-// versionedBuildPattern matches the builds since 0.3.0. Earlier builds do not know
-// clients.own_data.
-var versionedBuildPattern = regexp.MustCompile(`^weir \d+\.\d+\.\d+`)
-
-// listSites returns the sites to which the run will be offered, and all members of the service.
-func (c *submitCmd) listSites(ctx context.Context, l *member.Link) ([]service.SiteAssignment, []service.MemberStatus, error) {
+// listSites returns the sites to which the run will be offered.
+func (c *submitCmd) listSites(ctx context.Context, l *member.Link) ([]service.SiteAssignment, error) {
 	var members []service.MemberStatus
 	if err := l.Call(ctx, "/members", nil, &members); err != nil {
-		return nil, nil, remote.RefusalAsUsageError(err)
+		return nil, remote.RefusalAsUsageError(err)
 	}
 	list := service.State{Name: l.Membership().Service}
 	for _, m := range members {
@@ -38,9 +33,9 @@ func (c *submitCmd) listSites(ctx context.Context, l *member.Link) ([]service.Si
 	}
 	seats, err := list.NewAssignments(c.Sites)
 	if err != nil {
-		return nil, nil, console.Usagef("%v", err)
+		return nil, console.Usagef("%v", err)
 	}
-	return seats, members, nil
+	return seats, nil
 }
 
 // overrideClientCount says that each site is one client, and returns the overrides with their number.
@@ -65,7 +60,7 @@ func (c *submitCmd) countSitesAfter(ctx context.Context, term console.Terminal, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, siteCountTimeout)
 	defer cancel()
-	seats, _, err := c.listSites(ctx, l)
+	seats, err := c.listSites(ctx, l)
 	if err != nil || service.CountOwnDataSites(seats) != len(seats) {
 		return false
 	}
@@ -75,18 +70,14 @@ func (c *submitCmd) countSitesAfter(ctx context.Context, term console.Terminal, 
 
 // loadConfigForSiteData sets clients.own_data for a trainer if every site of the run has its own
 // data, and checks that a run with own tables has no other sites.
-func (c *submitCmd) loadConfigForSiteData(cfg *config.Config, seats []service.SiteAssignment, members []service.MemberStatus) (err error) {
+func (c *submitCmd) loadConfigForSiteData(cfg *config.Config, seats []service.SiteAssignment) (err error) {
 	if i := slices.IndexFunc(seats, func(s service.SiteAssignment) bool { return !s.Own }); i >= 0 {
 		if cfg.HasOwnTables() {
 			return cfg.Fault("problem.dataset", "the site %s has shared data, not a table of its own: choose the sites with --sites", seats[i].Site)
 		}
 		return nil
 	}
-	hasOldMachine := slices.ContainsFunc(members, func(m service.MemberStatus) bool {
-		takesPart := m.Role == service.RoleServer || len(c.Sites) == 0 || slices.Contains(c.Sites, m.Name)
-		return takesPart && m.Build != "" && !versionedBuildPattern.MatchString(m.Build)
-	})
-	if _, isProgram := cfg.Problem.Config.(program.Config); !isProgram || cfg.IsSet("clients.own_data") || hasOldMachine {
+	if _, isProgram := cfg.Problem.Config.(program.Config); !isProgram || cfg.IsSet("clients.own_data") {
 		return nil
 	}
 	*cfg, err = flower.LoadConfigForSites(c.Config,

@@ -11,36 +11,26 @@ import (
 	"weir/selection"
 )
 
-// Only weir's own form of the update memory changes the selection and the weight of fresh updates,
-// and only for new runs.
+// Only weir's own form of the update memory changes the selection and the weight of fresh updates.
 func TestDefaultsOfTheAdaptiveMemory(t *testing.T) {
 	for _, c := range []struct {
 		set   string
-		rules ledger.Rules
 		rule  selection.Rule
 		fresh float64
 	}{
-		{"seed=1", ledger.RulesV4, selection.Size{}, .5},
-		{"clients.concurrency=0", ledger.RulesV4, selection.Random{}, 1},
-		{"clients.count=4", ledger.RulesV4, selection.Random{}, 1},
-		{"clients.count=3", ledger.RulesV4, selection.Random{}, .75},
-		{"clients.concurrency=50", ledger.RulesV4, selection.Size{}, .75},
-		{"clients.concurrency=50", ledger.RulesV3, selection.Random{}, .5},
-		{"compress.kind=topk", ledger.RulesV4, selection.Size{}, 1},
-		{"compress.kind=topk", ledger.RulesV3, selection.Random{}, .5},
-		{"clients.count=10001", ledger.RulesV4, selection.Random{}, .5},
-		{"aggregate.step=1", ledger.RulesV4, selection.Random{}, .5},
-		{"aggregate={kind: fedavg, memory: mean}", ledger.RulesV4, selection.Random{}, .5},
-		{"seed=1", ledger.RulesV3, selection.Random{}, .5},
-		{"clients.concurrency=0", ledger.RulesV3, selection.Random{}, .5},
-		{"seed=1", ledger.FirstRules, selection.Random{}, .5},
+		{"seed=1", selection.Size{}, .5},
+		{"clients.concurrency=0", selection.Random{}, 1},
+		{"clients.count=4", selection.Random{}, 1},
+		{"clients.count=3", selection.Random{}, .75},
+		{"clients.concurrency=50", selection.Size{}, .75},
+		{"compress.kind=topk", selection.Size{}, 1},
+		{"clients.count=10001", selection.Random{}, .5},
+		{"aggregate.step=1", selection.Random{}, .5},
+		{"aggregate={kind: fedavg, memory: mean}", selection.Random{}, .5},
 	} {
 		cfg, err := New(c.set)
-		if err == nil {
-			cfg, err = cfg.WithDefaultsOf(c.rules)
-		}
 		if memory, _ := cfg.Aggregate.Memory.(aggregate.MeanMemory); err != nil || cfg.Selection.Rule != c.rule || memory.Fresh != c.fresh {
-			t.Errorf("%s under rules %d: selection %T, fresh %v, error %v", c.set, c.rules, cfg.Selection.Rule, memory.Fresh, err)
+			t.Errorf("%s: selection %T, fresh %v, error %v", c.set, cfg.Selection.Rule, memory.Fresh, err)
 		}
 	}
 }

@@ -49,9 +49,6 @@ func TestUnwrittenKeysTakeTheValuesOfTheRun(t *testing.T) {
 		if err != nil || got.Digest() != run.Digest() || got.Rules() != ledger.FirstRules {
 			t.Errorf("%s: rules %d, differences %v, error %v", c.file, got.Rules(), Differences(run.Shared(), got.Shared()), err)
 		}
-		if got, err = own.WithDefaultsOf(ledger.FirstRules); err != nil || got.Digest() != run.Digest() {
-			t.Errorf("%s with the defaults of 0.1.0: differences %v, error %v", c.file, Differences(run.Shared(), got.Shared()), err)
-		}
 	}
 }
 
@@ -64,10 +61,6 @@ func TestCompressedDiLoCoOfAnEarlierReleaseKeepsItsMemory(t *testing.T) {
 	joined, err := own.Inherit(run.Shared(), ledger.RulesV3)
 	if err != nil || joined.Digest() != run.Digest() {
 		t.Errorf("joining: differences %v, error %v", Differences(run.Shared(), joined.Shared()), err)
-	}
-	swept, err := own.WithDefaultsOf(ledger.RulesV3)
-	if err != nil || swept.selectedKinds()["compress.feedback"] != "econtrol" || !swept.hasUpdateMemory() {
-		t.Errorf("with the defaults of 0.2.0: error %v in\n%s", err, swept.YAML())
 	}
 }
 
@@ -94,25 +87,14 @@ func TestValuesThatAProgramSetStay(t *testing.T) {
 	if _, err := own.Inherit(run.Shared(), ledger.NewestRules); err == nil {
 		t.Error("a changed field was replaced by the run's value")
 	}
-	own.Problem.Config = program.Config{Args: map[string]any{"rows": 5}}
-	if got := own.UnderRules(ledger.FirstRules).Problem.Config.(program.Config).Args["rows"]; got != 5 {
-		t.Errorf("changed args became %v", got)
-	}
 }
 
-func TestArgsHaveTheTypesOfTheirRules(t *testing.T) {
+func TestArgsKeepTheirTypesInAStoredConfig(t *testing.T) {
 	c := loadText(t, "run.yaml", `problem: {kind: program, args: {a: [1e3, 2.0, 1_000, True, 2024_01, 1e-3, 1e30, "1e3"]}}`)
-	for rules, want := range map[ledger.Rules][]any{
-		ledger.FirstRules:  {1000.0, 2.0, 1000.0, "True", 202401.0, 1e-3, 1e30, "1e3"}, // sent without ".0"
-		ledger.RulesV3:     {1000.0, 2.0, "1_000", true, "2024_01", 1e-3, 1e30, "1e3"},
-		ledger.NewestRules: {int64(1000), 2.0, int64(1000), true, "2024_01", 1e-3, 1e30, "1e3"},
-	} {
-		run := c.UnderRules(rules)
-		if got := run.Problem.Config.(program.Config).Args["a"]; !reflect.DeepEqual(got, want) {
-			t.Errorf("rules %d: got %#v, want %#v", rules, got, want)
-		}
+	want := []any{int64(1000), 2.0, int64(1000), true, "2024_01", 1e-3, 1e30, "1e3"}
+	for _, rules := range []ledger.Rules{ledger.FirstRules, ledger.RulesV3, ledger.NewestRules} {
 		path := filepath.Join(t.TempDir(), storedConfigName)
-		if err := os.WriteFile(path, run.Written(), 0o666); err != nil {
+		if err := os.WriteFile(path, c.UnderRules(rules).Written(), 0o666); err != nil {
 			t.Fatal(err)
 		}
 		resumed, err := LoadRun(path, nil)
@@ -120,11 +102,23 @@ func TestArgsHaveTheTypesOfTheirRules(t *testing.T) {
 			t.Errorf("rules %d, resumed: rules %d, %+v, %v", rules, resumed.Rules(), resumed.Problem, err)
 		}
 	}
-	// 0.1.0 wrote 1000.0 for what it gave to trainers as 1000. A new run from its file gets that
-	// too.
-	stored := loadText(t, storedConfigName, string(loadText(t, "run.yaml", "problem: {kind: program, args: {rows: 1000.0}}").Shared()))
-	if got := stored.Problem.Config.(program.Config).Args["rows"]; got != int64(1000) {
-		t.Errorf("from a config.yaml of 0.1.0: got %#v, want 1000", got)
+}
+
+// Release 0.1.0 wrote 1000.0 for what it gave to trainers as 1000.
+func TestWholeArgsOfTheFirstReleaseBecomeIntegers(t *testing.T) {
+	text := loadText(t, "run.yaml", `problem: {kind: program, args: {rows: 1000.0, more: {"2.0": [2.0, 2.5, "2.0"]}}}`).Shared()
+	want := map[string]any{"rows": int64(1000), "more": map[string]any{"2.0": []any{int64(2), 2.5, "2.0"}}}
+	if got := loadText(t, storedConfigName, string(text)).Problem.Config.(program.Config).Args; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %#v", got)
+	}
+}
+
+// Release 0.2.0 read 1e6 as a float, and its logs have that float.
+func TestAnIntegerArgJoinsTheRunThatStoredItAsAFloat(t *testing.T) {
+	own := loadText(t, "run.yaml", "problem: {kind: program, folder: /project, args: {rows: 1e6}}")
+	run := loadText(t, "run.yaml", "problem: {kind: program, folder: /project, args: {rows: 1.0e+06}}").UnderRules(ledger.RulesV3)
+	if joined, err := own.Inherit(run.Written(), ledger.RulesV3); err != nil || joined.Digest() != run.Digest() {
+		t.Errorf("differences %v, error %v", Differences(run.Shared(), joined.Shared()), err)
 	}
 }
 

@@ -46,7 +46,7 @@ func MoveRunPaths(text []byte, move func(key, path string) string) ([]byte, erro
 	}
 	if at := keyIndex(root, originSection); at >= 0 {
 		root.Content = slices.Delete(root.Content, at, at+2)
-		stored.appendTo(root)
+		stored.appendTo(root, true)
 	}
 	head := []byte(strings.Join(listHeadComments(text), ""))
 	root.HeadComment, root.Content[0].HeadComment = "", ""

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"weir/aggregate"
-	"weir/ledger"
 )
 
 func TestPooledBringsSynchronousRounds(t *testing.T) {
@@ -28,18 +27,6 @@ func TestPooledIsRefusedByName(t *testing.T) {
 	} {
 		if _, err := read(t, "outer: {kind: pooled}", set); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", set, err, want)
-		}
-	}
-}
-
-func TestRunsOfEarlierReleasesLackTheNewValues(t *testing.T) {
-	for _, set := range []string{"outer.kind=pooled", "aggregate.weights=steps", "local.overlap=auto"} {
-		c, err := read(t, joinedScript+"local: {steps: 8}", set)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := c.UnderRules(ledger.RulesV8).Validate(); err == nil || !strings.Contains(err.Error(), "an earlier release") {
-			t.Errorf("%s: %v", set, err)
 		}
 	}
 }

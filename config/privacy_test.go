@@ -114,11 +114,10 @@ func TestRefusalsOfPrivateProblems(t *testing.T) {
 	small := &problem.Description{Samples: []int{99_999, 99_999}}
 	statistics := &problem.Description{Samples: []int{1, 1}, Tensors: []problem.Tensor{{Name: "bn.mean", Role: problem.Mean}}}
 	for want, err := range map[string]error{
-		"":                      errors.Join(cfg.Fits(small), cfg.Fits(statistics)),
-		"must be below 1e-05":   cfg.Fits(&problem.Description{Samples: []int{1, 100_000}}),
-		"the model's bn.mean":   cfg.UnderRules(ledger.RulesV4).Fits(statistics),
-		"persistent=False":      clientLevel.Fits(statistics),
-		"weir 0.2.0 or earlier": cfg.UnderRules(ledger.RulesV3).Fits(small),
+		"":                    errors.Join(cfg.Fits(small), cfg.Fits(statistics)),
+		"must be below 1e-05": cfg.Fits(&problem.Description{Samples: []int{1, 100_000}}),
+		"the model's bn.mean": clientLevel.Fits(statistics),
+		"persistent=False":    clientLevel.Fits(statistics),
 	} {
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

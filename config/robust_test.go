@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"weir/aggregate"
-	"weir/ledger"
 	"weir/staleness"
 )
 
@@ -26,15 +25,9 @@ func TestRefusalsOfRobustAggregation(t *testing.T) {
 		"aggregate.combine=clip staleness.kind=oldest":                  "must not be oldest with aggregate.combine clip",
 		"aggregate.combine=clip problem.kind=waterfill":                 "must be sum when each client owns a block",
 	} {
-		cfg, err := New(append([]string{"clients.count=50", "clients.concurrency=25"}, strings.Fields(sets)...)...)
+		_, err := New(append([]string{"clients.count=50", "clients.concurrency=25"}, strings.Fields(sets)...)...)
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got error %v, want %q", sets, err, want)
-		}
-		if err != nil || cfg.Aggregate.Separation == 1 {
-			continue
-		}
-		if _, err := cfg.WithDefaultsOf(ledger.RulesV3); err == nil || !strings.Contains(err.Error(), "weir 0.2.0 or earlier") {
-			t.Errorf("%s under the rules of a release: got error %v", sets, err)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"weir/compress"
+	"weir/internal/build"
 	"weir/problem"
 	"weir/protocol"
 	"weir/transport"
@@ -72,7 +73,7 @@ func TestBadInputIsRefusedByName(t *testing.T) {
 			{"malformed hello", subjects.Hello(), []byte("?")},
 			{
 				"malformed hello", subjects.WithSender("somebody-else").Hello(),
-				protocol.Encode(protocol.Hello{Worker: "stranger", Process: "p"}),
+				protocol.Encode(protocol.Hello{Release: build.Number, Worker: "stranger", Process: "p"}),
 			},
 			{"malformed want", subjects.Fetch(), []byte("?")},
 			{"malformed want", subjects.FetchFrom("node-1"), []byte("?")},
@@ -133,7 +134,9 @@ func TestBadInputIsRefusedByName(t *testing.T) {
 		data := l.net.Connect("other-data")
 		defer data.Close()
 		answer, err := data.Request(context.Background(), subjects.WithSender("other-data").Hello(),
-			protocol.Encode(protocol.Hello{Worker: "other-data", Process: "p", Clients: []protocol.Member{{Client: 0, Samples: 1 << 40}}}))
+			protocol.Encode(protocol.Hello{
+				Release: build.Number, Worker: "other-data", Process: "p", Clients: []protocol.Member{{Client: 0, Samples: 1 << 40}},
+			}))
 		var sync protocol.Sync
 		if err != nil || protocol.Decode(answer, &sync) != nil || !strings.Contains(sync.Refused, "samples") {
 			t.Errorf("%+v, %v: want a refusal that names the samples", sync, err)

@@ -19,7 +19,7 @@ func TestWorkersWithOtherDataAreRefused(t *testing.T) {
 		if !new(statusView).matchesProblem(c.worker.Digest()) {
 			t.Error("a worker is refused before the run has a problem")
 		}
-		s := &statusView{problem: &c.run, problemDigests: []string{c.run.Digest()}}
+		s := &statusView{problem: &c.run, problemDigest: c.run.Digest()}
 		if got := s.matchesProblem(c.worker.Digest()); got != c.want {
 			t.Errorf("a worker with %s in a run with %s takes part: %v, want %v", c.worker.Content, c.run.Content, got, c.want)
 		}

@@ -13,6 +13,7 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/coordinator/quorum"
+	"weir/internal/build"
 	"weir/ledger"
 	"weir/problem"
 	"weir/problem/none"
@@ -245,6 +246,7 @@ func FuzzHello(f *testing.F) {
 		{Worker: "v", Process: "q", Config: cfg.Digest()},
 		{Worker: "v", Process: "q", Config: "another"},
 	} {
+		h.Release = build.Number
 		f.Add(h.Worker, protocol.Encode(h))
 	}
 	digest := cfg.Digest()
@@ -352,7 +354,7 @@ func FuzzFetch(f *testing.F) {
 	for _, want := range []protocol.Part{
 		{Version: version, Whole: true},
 		{Have: version, Version: version},
-		{Version: version, Whole: true, Part: 1},
+		{Version: version, Whole: true, From: 1},
 		{Version: version, Whole: true, From: 100, Most: 1 << 40},
 	} {
 		f.Add(protocol.Encode(want))
@@ -375,18 +377,15 @@ func FuzzFetch(f *testing.F) {
 			return
 		}
 		bytes := len(part)
-		for k := 1; bytes < offer.Bytes; k++ {
-			p := protocol.Part{Have: want.Have, Version: offer.Version, Whole: offer.Whole, Part: k}
-			if offer.Pieces {
-				p.From, p.Most = bytes, 1000
-			}
+		for bytes < offer.Bytes {
+			p := protocol.Part{Have: want.Have, Version: offer.Version, Whole: offer.Whole, From: bytes, Most: 1000}
 			more, _ := n.downloads.handlePartRequest("worker", protocol.Encode(p))
 			if len(more) == 0 {
 				break
 			}
 			bytes += len(more)
 		}
-		if bytes != offer.Bytes || offer.Pieces == (offer.Parts > 0) {
+		if bytes != offer.Bytes {
 			t.Errorf("%+v has %d bytes", offer, bytes)
 		}
 	})

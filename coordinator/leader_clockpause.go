@@ -110,10 +110,7 @@ func (t *sessionTable) hasAttendingWorker() bool {
 
 // isBlockedByRetriesLocked reports whether the run has open rounds, and nothing but their retries can make a version.
 func (l *leader[T]) isBlockedByRetriesLocked(run *ledger.Ledger) bool {
-	isRetrying := func(w *workerSession) bool {
-		delays := l.sessions.readDelays(w)
-		return delays != nil && delays.RetriesAllRounds
-	}
+	isRetrying := func(w *workerSession) bool { return l.sessions.readDelays(w).RetriesAllRounds }
 	isAnyRetrying := false
 	for _, w := range l.sessions.workers {
 		isAnyRetrying = isAnyRetrying || isRetrying(w)

@@ -88,7 +88,7 @@ func (l *leader[T]) proposeRetirement(ctx context.Context, client uint32) error 
 	})
 	switch {
 	case !isKnown:
-		return protocol.UnknownClientError(fmt.Sprintf("%s %d", protocol.NoSuchClient, client))
+		return protocol.UnknownClientError(fmt.Sprintf("the run has no client %d", client))
 	case isPresent && !l.attendance.isAway(client):
 		return fmt.Errorf("cannot retire client %d while it is active: stop its worker first, and wait %v",
 			client, l.sessions.leaseDuration())

@@ -66,7 +66,7 @@ func (r *findingRelay) relayWorker(h *protocol.Hello) (passing []finding.Finding
 	relay := finding.Relay{Worker: h.Worker, Code: problem.Brief(h.Findings.Code)}
 	for _, f := range h.Findings.Findings {
 		switch {
-		case !f.MayComeFromWorker() || len(protocol.Encode(f)) > maxFindingBytes: // perhaps the kind of a later release
+		case !f.MayComeFromWorker() || len(protocol.Encode(f)) > maxFindingBytes:
 		case !f.IsPassing():
 			relay.Findings = append(relay.Findings, f)
 		case len(passing) < maxPassingFindingsPerWorker:

@@ -308,7 +308,7 @@ func (in *updateReceiver[T]) startUpdate(host *workerSession, f *compress.Frame,
 	}
 	u := &update{
 		client: f.Client, worker: host.name, process: host.process, seq: f.Seq, baseVersion: f.Base, report: *report,
-		reservedBytes: reserve, fromV3Worker: host.isV3Worker.Load(),
+		reservedBytes: reserve,
 	}
 	var err error
 	if u.buffer, err = in.spiller.newUpdateBuffer(int(f.Fragments)); err != nil {

@@ -155,7 +155,7 @@ func (o *machineObserver[T]) pollNodeLoads(ctx context.Context, runOnLoop func(c
 		}
 		var loads []record.Node
 		for id, r := range o.monitor.pollPeers(ctx, o.monitor.quorum.Members()) {
-			if load := r.Node.Load; load.Name == id && id != o.cfg.Node { // earlier releases report no load
+			if load := r.Node.Load; load.Name == id && id != o.cfg.Node {
 				load.IsLeader = false
 				loads = append(loads, load)
 			}

@@ -35,7 +35,7 @@ func (m *phaseMeter) completePhases(u *update, host *workerSession, assigned, no
 	switch {
 	case u.rejectionReason != ledger.None && m.isOn():
 		r.Phases = protocol.Phases{Failed: now - assigned}
-	case r.Phases == (protocol.Phases{}): // the worker's release measures none
+	case r.Phases == (protocol.Phases{}): // the run measures none
 		return
 	case host != nil && host.joinedAtRunTime > assigned:
 		away := host.joinedAtRunTime - assigned

@@ -32,11 +32,10 @@ const (
 )
 
 // A sum is proposed early once no frame has arrived for a while: the leader's link is idle then, and
-// a failover would cost the buffered updates. A worker of an earlier release ignores repeated
-// acknowledgements, so its update is never buffered for longer than these times.
+// a failover would cost the buffered updates.
 const (
-	singleFrameFlushDelay = protocol.ResendAfter / 2  // any longer, and such a worker would resend a single-frame update
-	multiFrameFlushDelay  = 5 * singleFrameFlushDelay // it waits five times as long once frames were acknowledged
+	singleFrameFlushDelay = protocol.ResendAfter / 2
+	multiFrameFlushDelay  = 5 * singleFrameFlushDelay
 	maxFlushDelay         = 5 * time.Minute
 )
 
@@ -156,10 +155,6 @@ func (q *updateQueue[T]) recordSummedUpdate(u timestampedUpdate, frameCount int)
 	f := &q.preAggregator
 	if f.flushDelay = singleFrameFlushDelay; frameCount > 1 {
 		f.flushDelay = multiFrameFlushDelay
-	}
-	if host, deadline := q.sessions.clientHosts.get(u.client), time.Now().Add(f.flushDelay); deadline.Before(f.flushDeadline) &&
-		(host == nil || !host.heedsRepeatedAcks) {
-		f.flushDeadline = deadline
 	}
 	f.summedUpdates, f.summedBytes = append(f.summedUpdates, u), f.summedBytes+u.receivedBytes
 	switch {

@@ -29,24 +29,22 @@ type workerSession struct {
 	isRestored                bool          // the session is from the log, and this leader has had no heartbeat yet
 	leftGracefully            bool          // the worker announced a graceful shutdown
 	clients                   []uint32
-	hasFinishedClients        bool             // see Hello.Exhausted
-	hasJoined                 bool             // this leader has answered a heartbeat of this process
-	isDraining                bool             // the worker is shutting down
-	joinedAt                  time.Duration    // lease-clock time at which this process joined the running run; 0 if it has kept running
-	lacksFinalModel           bool             // from Hello.LacksFinalModel
-	problemDigest             string           // from Hello.Problem
-	fastestStepNanos          float64          // from Hello.Step
-	diskError                 string           // from Hello.DiskError
-	delays                    *protocol.Delays // from Hello.Delays; nil if the worker's release reports none
-	transferTime              time.Duration    // network time of the worker's newest round; 0 if unknown
-	nanosSinceJoin            atomic.Int64     // from Hello.Joined; read by other goroutines
-	heedsRepeatedAcks         bool             // the worker does not resend an update while the leader acknowledges it
-	hasDataSample             bool             // a reply has had protocol.Sync.DataSample
-	isV3Worker                atomic.Bool      // see ledger.Command.FromV3Worker; read by other goroutines
-	lastReplyTime             int64            // Sync.Time of the last reply
-	lastRejectedProcess       string           // the last process rejected for claiming this session's name or clients
-	unreportedRejectedProcess string           // a rejected process that has not yet been reported to this worker
-	joinedAtRunTime           int64            // when this process joined this leader, if it was new
+	hasFinishedClients        bool            // see Hello.Exhausted
+	hasJoined                 bool            // this leader has answered a heartbeat of this process
+	isDraining                bool            // the worker is shutting down
+	joinedAt                  time.Duration   // lease-clock time at which this process joined the running run; 0 if it has kept running
+	lacksFinalModel           bool            // from Hello.LacksFinalModel
+	problemDigest             string          // from Hello.Problem
+	fastestStepNanos          float64         // from Hello.Step
+	diskError                 string          // from Hello.DiskError
+	delays                    protocol.Delays // from Hello.Delays
+	transferTime              time.Duration   // network time of the worker's newest round; 0 if unknown
+	nanosSinceJoin            atomic.Int64    // from Hello.Joined; read by other goroutines
+	hasDataSample             bool            // a reply has had protocol.Sync.DataSample
+	lastReplyTime             int64           // Sync.Time of the last reply
+	lastRejectedProcess       string          // the last process rejected for claiming this session's name or clients
+	unreportedRejectedProcess string          // a rejected process that has not yet been reported to this worker
+	joinedAtRunTime           int64           // when this process joined this leader, if it was new
 	passingFindings           []finding.Finding
 	scripts                   []phase.Status
 	repeats                   repeatDetector
@@ -207,9 +205,8 @@ func (t *sessionTable) newView(wait *replica.Wait) *sessionView {
 	maps.DeleteFunc(view.workers, func(_ string, w *workerSession) bool { return !w.hasJoined })
 	var delayed []string
 	for name, w := range view.workers {
-		if d := t.readDelays(w); d != nil {
-			view.steps.Done, view.steps.Planned = view.steps.Done+d.Steps.Done, view.steps.Planned+d.Steps.Planned
-		}
+		steps := t.readDelays(w).Steps
+		view.steps.Done, view.steps.Planned = view.steps.Done+steps.Done, view.steps.Planned+steps.Planned
 		view.scripts = append(view.scripts, t.readScripts(w)...)
 		if w.passingFindings != nil {
 			delayed = append(delayed, name)
@@ -272,10 +269,10 @@ func (t *sessionTable) hasSuccessor(w *workerSession) bool {
 	return t.workers[w.name] != nil || slices.ContainsFunc(w.clients, func(id uint32) bool { return t.clientHosts.get(id) != nil })
 }
 
-// readDelays returns what w has lately reported of its rounds, or nil if its reports cannot tell.
-func (t *sessionTable) readDelays(w *workerSession) *protocol.Delays {
+// readDelays returns what w has lately reported of its rounds.
+func (t *sessionTable) readDelays(w *workerSession) protocol.Delays {
 	if t.isUnresponsive(w) || !w.hasJoined {
-		return new(protocol.Delays)
+		return protocol.Delays{}
 	}
 	return w.delays
 }

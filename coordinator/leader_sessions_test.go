@@ -78,7 +78,7 @@ func TestSessionTableAwaitsWorkersWithFixedDurations(t *testing.T) {
 	cfg.Run.Clients.Durations = append(cfg.Run.Clients.Durations, 1)
 	sessions.leaseClock.now = 2 * protocol.Lease
 	sessions.workers["w2"].lastHeartbeat, sessions.workers["w2"].hasJoined = sessions.leaseClock.now, true
-	sessions.dropUnhostedClients(sessions.workers["w2"], &protocol.Hello{Rules: ledger.NewestRules}, nil)
+	sessions.dropUnhostedClients(sessions.workers["w2"], new(protocol.Hello))
 	sessions.reconnectGracePeriodOver = true
 	gone := sessions.removeExpiredSessionsLocked(s.Ledger, false)
 	if leave := newAttendance(cfg, sessions).selectDepartures(gone, s.Ledger); len(leave) != 1 || leave[0].client != 2 {

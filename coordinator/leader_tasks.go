@@ -425,7 +425,6 @@ func (t *taskScheduler[T]) proposeProblem(ctx context.Context, from *workerSessi
 		return err
 	}
 	t.log.Info("received the problem description", zap.String("from", from.name), zap.Int("parameters", p.Dim))
-	reply.Window = true
 	if r.Resume {
 		if err := t.resumeInitialModel(ctx, p, reply); err != nil || reply.Received > 0 {
 			return err

@@ -26,7 +26,6 @@ type update struct {
 	proposedFrames  int          // frames that precede them, and are already proposed
 	rejectionReason ledger.Reason
 	trainerError    string // one-line error message if the trainer failed
-	fromV3Worker    bool   // see ledger.Command.FromV3Worker
 
 	receivedBytes int       // bytes received so far
 	reservedBytes int       // bytes reserved from the buffer quota
@@ -37,7 +36,7 @@ type update struct {
 // frames.
 func (u *update) admissionEntry(now int64, run *config.Config) *replica.Admission {
 	c := client.NewAdmission(now, compress.ID{Client: u.client, Seq: u.seq, Base: u.baseVersion}, &u.report, run.CountsSteps())
-	c.Fault, c.Why, c.FromV3Worker = u.rejectionReason, u.trainerError, u.fromV3Worker
+	c.Fault, c.Why = u.rejectionReason, u.trainerError
 	return &replica.Admission{Command: c, Report: u.report}
 }
 

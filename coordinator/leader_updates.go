@@ -194,7 +194,7 @@ func (q *updateQueue[T]) recordArrival(u *update, now int64) {
 	q.proposedRoundByClient[u.client] = u.seq
 	u.report.Logged = q.assignmentLatencyNanos[u.client]
 	u.report.Waits = q.waits.collectWaits(u.client, &u.report)
-	if !q.cfg.Run.PlansRounds() { // the log of any other run must stay readable by the release that began it
+	if !q.cfg.Run.PlansRounds() { // no other run reads it from its log
 		u.report.Overlapped = 0
 	}
 	if !q.cfg.hasFixedDurations() {
@@ -216,7 +216,7 @@ func (q *updateQueue[T]) measureTransfers(u *update, now int64) {
 		return
 	case q.cfg.Run.HidesTransferTimes():
 		took = r.Blocked
-	case r.Phases.Upload == 0: // up to release 0.7.0 the upload is what the other times leave
+	case r.Phases.Upload == 0: // without a measurement, the upload is what the other times leave
 		took = now - assigned - r.Logged - r.Queued - r.Computed + r.Overlapped
 	}
 	q.alarms.RecordRoundTimes(u.client, u.worker, u.seq, r, time.Duration(took))

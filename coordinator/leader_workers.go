@@ -11,8 +11,6 @@ import (
 	"weir/coordinator/alarms"
 	"weir/internal/build"
 	"weir/internal/phase"
-	"weir/internal/semantics"
-	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
 	"weir/replica"
@@ -78,8 +76,8 @@ func (l *leader[T]) heartbeatHandler(ctx context.Context) func(transport.Message
 func (l *leader[T]) rejectWorker(h *protocol.Hello, reply string, s protocol.Sync) {
 	n := l.n
 	n.counters.countRejection("worker")
-	if own := build.Version(); h.Build != own && h.Build != "" {
-		s.Refused += fmt.Sprintf(" (the worker runs %s and the node %s; the older one may need an upgrade)", h.Build, own)
+	if own := build.Version(); h.Build != own && h.Build != "" && h.Release == build.Number {
+		s.Refused += fmt.Sprintf(" (the worker runs %s and the node %s)", h.Build, own)
 	}
 	n.log.Warn("worker refused", zap.String("worker", h.Worker), zap.String("process", h.Process), zap.String("why", s.Refused))
 	n.mu.Lock()
@@ -102,7 +100,7 @@ func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, repl
 	var s protocol.Sync
 	l.withLockedState(func(state *replica.State[T]) {
 		ownerProcess = state.Holders[h.Worker]
-		s = protocol.Sync{Beat: n.newHeartbeatLocked(l.term), Rules: chooseWorkerRules(state.Genesis.Rules, h)}
+		s = protocol.Sync{Beat: n.newHeartbeatLocked(l.term)}
 	})
 	s.MaxUngrantedBytes = findMaxUngrantedBytes(&n.cfg.Run)
 	isOwner := ownerProcess == h.Process
@@ -132,18 +130,6 @@ func (l *leader[T]) handleHeartbeat(ctx context.Context, h *protocol.Hello, repl
 	return l.proposer.add(ctx, replica.Holder{Worker: h.Worker})
 }
 
-// chooseWorkerRules returns the semantics version that a worker is told to follow. From 0.3.0 on, a
-// worker refuses a number that it does not know, although its updates are valid in a later run, as
-// those of earlier releases are. It is told its own, so that a team's sites need not upgrade with
-// their servers. If it reads its data in another way, its problem differs from the run's, and it is
-// refused.
-func chooseWorkerRules(run ledger.Rules, h *protocol.Hello) ledger.Rules {
-	if h.Rules >= ledger.RulesV4 {
-		return min(run, h.Rules)
-	}
-	return run
-}
-
 // renewSession renews the worker's lease, records which clients it hosts, and returns s with their
 // state added.
 func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sync {
@@ -163,7 +149,7 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	returned := w.wasUnresponsive || l.sessions.isUnresponsive(w)
 	w.lastHeartbeat, w.wasUnresponsive, w.fastestStepNanos, w.problemDigest = l.sessions.leaseClock.now, false, h.Step, h.Problem
 	w.isRestored, w.hasJoined, w.diskError = false, true, problem.Brief(h.DiskError)
-	w.delays = new(h.Delays)
+	w.delays = h.Delays
 	w.recordScripts(h.Scripts)
 	w.nanosSinceJoin.Store(h.Joined)
 	w.lacksFinalModel, w.passingFindings = h.LacksFinalModel, l.findings.relayWorker(h)
@@ -173,8 +159,6 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 			s.DataSample, w.hasDataSample = state.Problem.DataSample, true
 		}
 	}
-	w.heedsRepeatedAcks = h.Rules > ledger.RulesV4
-	w.isV3Worker.Store(!semantics.Has(h.Rules, semantics.LimitedReuse) && semantics.Has(state.Ledger.Rules(), semantics.LimitedReuse))
 	s.Rival, w.unreportedRejectedProcess = w.unreportedRejectedProcess, ""
 	if h.Clock.Time == w.lastReplyTime { // otherwise the reply was lost or came from another leader
 		l.observer.addClockSampleLocked(workerProcessKey{w.name, w.process}, h.Clock)
@@ -255,7 +239,7 @@ func (l *leader[T]) beginJoin(ctx context.Context, h *protocol.Hello, reply stri
 	if w := l.sessions.workers[h.Worker]; w == nil || w.process != h.Process {
 		n.log.Info("worker joined", zap.String("worker", h.Worker), zap.String("process", h.Process), zap.Int("clients", len(h.Clients)))
 		if own := build.Version(); h.Build != own && h.Build != "" {
-			n.log.Warn("worker runs a different weir build; this is expected during a rolling upgrade", zap.String("worker", h.Worker),
+			n.log.Warn("worker runs a different weir build", zap.String("worker", h.Worker),
 				zap.String("its build", h.Build), zap.String("own build", own))
 		}
 		session := &workerSession{name: h.Worker, process: h.Process, lastHeartbeat: l.sessions.leaseClock.now}
@@ -330,7 +314,7 @@ func (l *leader[T]) checkOverdueRounds() {
 // such a report only if it waits for a single member, or for members that retry after errors.
 func (l *leader[T]) describeOpenRound(client uint32, seq uint64) alarms.OpenRound {
 	t, awaited := l.sessions, []uint32{client}
-	round := alarms.OpenRound{Client: client, Worker: t.clientHosts.get(client).name, Delays: new(protocol.Delays)}
+	round := alarms.OpenRound{Client: client, Worker: t.clientHosts.get(client).name}
 	if l.groups != nil {
 		round.Worker, awaited = l.groups.describeAwaitedMembers(client)
 	}
@@ -349,10 +333,8 @@ func (l *leader[T]) describeOpenRound(client uint32, seq uint64) alarms.OpenRoun
 // selectRetrying returns those of the clients whose workers repeat a round that has failed.
 func (t *sessionTable) selectRetrying(clients []uint32) (retrying []uint32) {
 	for _, client := range clients {
-		if host := t.clientHosts.get(client); host != nil {
-			if delays := t.readDelays(host); delays != nil && delays.IsRetrying {
-				retrying = append(retrying, client)
-			}
+		if host := t.clientHosts.get(client); host != nil && t.readDelays(host).IsRetrying {
+			retrying = append(retrying, client)
 		}
 	}
 	return retrying

@@ -97,8 +97,8 @@ type node[T vec.Float] struct {
 
 	mu                  sync.Mutex // guards the fields below
 	state               *replica.State[T]
-	hasMemoryForSums    bool     // see resourcePlan.sums
-	problemDigests      []string // digests of the run's problem, in the current format and that of the first release
+	hasMemoryForSums    bool   // see resourcePlan.sums
+	problemDigest       string // of the run's problem
 	signedVersionCache  versionProof
 	vectorReaders       vectorReaders
 	hasPlannedResources bool
@@ -262,7 +262,7 @@ func (n *node[T]) quorumConfig() quorum.Config {
 	c := &n.cfg
 	return quorum.Config{
 		Node: c.Node, Members: c.Members, Dir: c.Dir, Run: c.Run.Name, Network: c.Raft, Keys: c.Keys, Timeouts: c.Timeouts, Log: n.log,
-		Formats: logFormats, ErrSnapshotFormat: replica.ErrFormat, Fail: n.cancelWithError,
+		Formats: logFormats, RefusesOtherReleases: true, ErrSnapshotFormat: replica.ErrFormat, Fail: n.cancelWithError,
 		Answer: n.modelCopier.answerRequest, IsObsolete: c.isUnstartedOtherRun,
 		Trailing: c.trailingEntries, Segment: c.segmentBytes, Disk: c.diskWriteHook, Clock: c.wallClock,
 	}
@@ -281,7 +281,7 @@ func (n *node[T]) sizeForModelLocked() {
 	if n.state.Problem == nil {
 		return
 	}
-	n.problemDigests = []string{n.state.Problem.Digest(), n.state.Problem.FirstDigest()}
+	n.problemDigest = n.state.Problem.Digest()
 	n.state.Model.UseCores(countCommitCores(&n.cfg.Run, runtime.GOMAXPROCS(0)), forkjoin.RunAll)
 	n.downloads.resetVersionsLocked(n.state)
 	if l := n.leader.Load(); l != nil {

@@ -29,7 +29,7 @@ type cachedDownload struct {
 	protocol.Part                              // the cache key; only Have, Version and Whole are used
 	frames        []byte                       // nil if source is set
 	source        downloadSource               // set if the node spills
-	frameEnds     []int                        // offset of the end of each frame; computed on demand from frames
+	frameEnds     []int                        // offset of the end of each frame, if source is set
 	readers       map[string]*downloadProgress // by worker name
 }
 
@@ -211,23 +211,4 @@ func (s *cachedDownload) finishDownload(worker string) (cost float64) {
 	}
 	s.readers[worker].isDone = true
 	return 0
-}
-
-// findPart splits the download into parts at frame boundaries, and returns the range of part k and
-// the number of parts. Only workers of release 0.1.0 download in such parts.
-func (s *cachedDownload) findPart(k int) (offset, count, parts int) {
-	if s.frameEnds == nil {
-		s.frameEnds = appendFrameEnds(nil, s.frames)
-	}
-	begin := 0
-	for i, end := range s.frameEnds {
-		if i+1 < len(s.frameEnds) && s.frameEnds[i+1]-begin <= maxDownloadPartBytes {
-			continue
-		}
-		if parts == k {
-			offset, count = begin, end-begin
-		}
-		begin, parts = end, parts+1
-	}
-	return offset, count, max(parts, 1)
 }

@@ -18,6 +18,11 @@ import (
 
 const maxDownloadPartBytes = compress.MaxFrame // every frame fits into one part
 
+// limitPartBytes returns the size of the part for a request's field Most.
+func limitPartBytes(requested int) int {
+	return min(cmp.Or(requested, maxDownloadPartBytes), maxDownloadPartBytes)
+}
+
 // downloadServer answers workers' requests for versions.
 type downloadServer[T vec.Float] struct {
 	cfg           *Config
@@ -120,11 +125,7 @@ func (d *downloadServer[T]) offerDownload(worker string, want protocol.Want) (an
 	if o.Wait = int64(d.rateLimiter.throttleDownload(worker, s.Version, s.size(), dense)); o.Wait > 0 {
 		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
 	}
-	count := min(want.Most, maxDownloadPartBytes)
-	if o.Pieces = want.Most > 0; !o.Pieces {
-		_, count, o.Parts = s.findPart(0)
-	}
-	first := s.readRange(nil, 0, count)
+	first := s.readRange(nil, 0, limitPartBytes(want.Most))
 	if len(first) == 0 && s.size() > 0 { // another version was committed just now
 		return protocol.AppendOffer(nil, o, nil), uselessMessageCost
 	}
@@ -158,7 +159,7 @@ func (d *downloadServer[T]) handlePartRequest(worker string, b []byte) (answer [
 	case r.Done != nil:
 		want = *r.Done
 	}
-	if want.Part < 0 || want.From < 0 || want.Most < 0 {
+	if want.From < 0 || want.Most < 0 {
 		return nil, 0
 	}
 	d.source.cache.mu.Lock()
@@ -176,11 +177,7 @@ func (d *downloadServer[T]) handlePartRequest(worker string, b []byte) (answer [
 	if s == nil {
 		return []byte{}, uselessMessageCost
 	}
-	offset, count := want.From, min(want.Most, maxDownloadPartBytes)
-	if want.Most == 0 {
-		offset, count, _ = s.findPart(want.Part)
-	}
-	bytes := s.readRange(d.source.cache.partBuffer, offset, count)
+	bytes := s.readRange(d.source.cache.partBuffer, want.From, limitPartBytes(want.Most))
 	if len(bytes) == 0 {
 		return []byte{}, uselessMessageCost
 	}
@@ -227,7 +224,7 @@ func (d *downloadServer[T]) deltaDownloadLocked(want protocol.Want, version uint
 	if s := d.source.cache.findLocked(p); s != nil {
 		return s
 	}
-	return d.versions.openDeltas(p, min(cmp.Or(want.Most, maxDownloadPartBytes), maxDownloadPartBytes), wholeBytes)
+	return d.versions.openDeltas(p, limitPartBytes(want.Most), wholeBytes)
 }
 
 // fullModelDownloadLocked returns the encoded full model of a version that is cached, is the

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weir/internal/build"
 	"weir/problem"
 	"weir/protocol"
 	"weir/transport"
@@ -20,6 +21,9 @@ type joinPolicy struct {
 
 // findRefusal returns the reply to a worker that may not join. Otherwise the reply's Refused is empty.
 func (j *joinPolicy) findRefusal(h *protocol.Hello) protocol.Sync {
+	if err := build.CheckRelease("this worker", h.Release); err != nil {
+		return protocol.Sync{Refused: err.Error()}
+	}
 	if h.Config != "" && h.Config != j.configDigest {
 		return j.configMismatchReply()
 	}
@@ -74,11 +78,7 @@ func (j *joinPolicy) mismatchedProblem(h *protocol.Hello) *problem.Description {
 // list assigns clients to workers. Without keys, a client belongs to the worker that hosts it until
 // that worker's lease expires.
 func (j *joinPolicy) rejectionReason(h *protocol.Hello) string {
-	view := j.statusView.Load()
-	p := view.problem
-	if p.Means() > 0 && view.genesis != nil && view.genesis.Rules.AveragesValues() && !h.Rules.AveragesValues() {
-		return "its weir version is too old to average this model's statistics, such as BatchNorm's: upgrade the worker"
-	}
+	p := j.statusView.Load().problem
 	named := make(map[uint32]bool, len(h.Clients))
 	for _, m := range h.Clients {
 		if int(m.Client) >= j.cfg.Run.Clients.Capacity() {

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/build"
 	"weir/keys"
 	"weir/problem"
 	"weir/protocol"
@@ -20,11 +22,12 @@ import (
 func TestJoinPolicyNamesWhatDoesNotMatch(t *testing.T) {
 	j := &joinPolicy{cfg: &Config{Run: loadConfig(t, fuzzedRun)}, configDigest: "config", statusView: new(atomic.Pointer[statusView])}
 	j.statusView.Store(&statusView{
-		genesis: new(replica.Genesis), problem: &problem.Description{Samples: []int{1, 1, 1}}, problemDigests: []string{"problem"},
+		genesis: new(replica.Genesis), problem: &problem.Description{Samples: []int{1, 1, 1}}, problemDigest: "problem",
 	})
 	one := protocol.Member{Client: 1, Samples: 1}
 	for want, h := range map[string]protocol.Hello{
-		"":                         {Config: "config", Problem: "problem", Clients: []protocol.Member{one}},
+		"": {Config: "config", Problem: "problem", Clients: []protocol.Member{one}},
+		"this worker is weir 9.9.9, and cannot work with": {Release: "9.9.9", Config: "another"},
 		"its config is not":        {Config: "another", Problem: "another"},
 		"its problem is not":       {Problem: "another"},
 		"client 3: the run has":    {Clients: []protocol.Member{{Client: 3}}},
@@ -32,9 +35,13 @@ func TestJoinPolicyNamesWhatDoesNotMatch(t *testing.T) {
 		"client 1 has 2 samples":   {Clients: []protocol.Member{{Client: 1, Samples: 2}}},
 		"its site has a group":     {Group: new(protocol.GroupMember)},
 	} {
+		h.Release = cmp.Or(h.Release, build.Number)
 		if got := j.findRefusal(&h).Refused; !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("refused with %q, want %q", got, want)
 		}
+	}
+	if got := j.findRefusal(new(protocol.Hello)).Refused; !strings.HasPrefix(got, "this worker is an earlier release of weir") {
+		t.Errorf("a worker that states no release is refused with %q", got)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
+	"weir/internal/build"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
@@ -149,8 +150,8 @@ func (n *node[T]) findGroupBaseLocked(number uint64) *ledger.Version[T] {
 func (n *node[T]) newHeartbeatLocked(term uint64) protocol.Beat {
 	b := protocol.Beat{
 		Evaluating: n.needsFinalEvaluationLocked(), Newest: n.signedVersionLocked(), Run: n.state.Genesis.Run, Node: n.cfg.Node, Term: term,
-		Stopped: n.state.Ledger.Stopped(), Listening: !n.nameIsUnique, Parts: true,
-		RunRules: &n.state.Genesis.Rules, Evaluated: n.state.Journal.Evaluated, SilentNodes: n.listSilentNodes(),
+		Stopped: n.state.Ledger.Stopped(), Listening: !n.nameIsUnique, Release: build.Number,
+		RunRules: n.state.Genesis.Rules, Evaluated: n.state.Journal.Evaluated, SilentNodes: n.listSilentNodes(),
 	}
 	if l := n.leader.Load(); l != nil {
 		b.Evaluating = b.Evaluating || b.Stopped != "" && l.finalDownloads.arePending.Load()

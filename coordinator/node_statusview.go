@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"math"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +18,7 @@ type statusView struct {
 	metrics             problem.Metrics      // results of the newest evaluation
 	genesis             *replica.Genesis     // nil until the run has an id
 	problem             *problem.Description // nil until a worker has described the problem
-	problemDigests      []string             // accepted digests of the problem
+	problemDigest       string
 	started             bool
 	lastCommandRunNanos int64     // timestamp of the newest command, in nanoseconds of run time
 	updatedAt           time.Time // local time that corresponds to that timestamp
@@ -38,15 +37,14 @@ func (s *statusView) runTime() int64 {
 // It compares prefixes, because a run that started without a data digest has a shorter problem
 // digest.
 func (s *statusView) matchesProblem(digest string) bool {
-	return digest == "" || s.problem == nil ||
-		slices.ContainsFunc(s.problemDigests, func(own string) bool { return strings.HasPrefix(digest, own) })
+	return digest == "" || s.problem == nil || strings.HasPrefix(digest, s.problemDigest)
 }
 
 // publishStatusLocked publishes a new statusView of the current state.
 func (n *node[T]) publishStatusLocked() {
 	l, j, digest := n.state.Ledger, n.state.Journal, n.digester.checker.newestLocal()
 	s := &statusView{
-		metrics: j.Latest, genesis: n.state.Genesis, problem: n.state.Problem, problemDigests: n.problemDigests, started: l.Started(),
+		metrics: j.Latest, genesis: n.state.Genesis, problem: n.state.Problem, problemDigest: n.problemDigest, started: l.Started(),
 		lastCommandRunNanos: n.state.Time, updatedAt: n.stateUpdatedAt, fatalErr: n.fatalErr,
 	}
 	s.run = web.Status{

@@ -201,12 +201,12 @@ func TestPiecesOfAHeldVersion(t *testing.T) {
 	if &n.state.Model.Newest().X[0] != &vector[0] || countVersionFiles(n) != 1 {
 		t.Errorf("the commits took a new vector, or wrote %d files instead of 1", countVersionFiles(n))
 	}
-	for k := 1; k < offer.Parts; k++ {
-		part, _ := n.downloads.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, Part: k}))
+	for from := len(got); from < offer.Bytes; from += maxDownloadPartBytes {
+		part, _ := n.downloads.handlePartRequest("worker", protocol.Encode(protocol.Part{Whole: true, From: from}))
 		got = append(got, part...)
 	}
 	if !bytes.Equal(got, want) {
-		t.Errorf("the %d parts differ from the whole encoding", offer.Parts)
+		t.Error("the parts differ from the whole encoding")
 	}
 	for range 100 {
 		from, most := random.IntN(len(want)), 1+random.IntN(1<<random.IntN(19))

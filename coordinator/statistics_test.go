@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"weir/internal/suite"
 	"weir/kind"
 	"weir/problem"
-	"weir/protocol"
 	"weir/record"
 	"weir/simulate"
 )
@@ -126,25 +124,6 @@ func TestStatisticsInSimulatorAndCluster_Long(t *testing.T) {
 			})
 		})
 	}
-}
-
-// A worker of release 0.2.0 names no rules, and would send differences.
-func TestOldWorkerIsRefusedForStatistics(t *testing.T) {
-	cfg := loadConfig(t, withStatistics)
-	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, cfg, 1)
-		l.begin(map[string][]uint32{"worker-a": {0, 1, 2, 3, 4, 5}})
-		conn := l.net.Connect("old")
-		defer conn.Close()
-		subjects := l.subjects(conn).WithSender("old")
-		time.Sleep(2 * time.Second)
-		answer, err := conn.Request(context.Background(), subjects.Hello(), protocol.Encode(protocol.Hello{Worker: "old", Process: "p"}))
-		var s protocol.Sync
-		if err != nil || protocol.Decode(answer, &s) != nil || !strings.Contains(s.Refused, "upgrade the worker") {
-			t.Errorf("error %v, refused: %q", err, s.Refused)
-		}
-		l.end()
-	})
 }
 
 // resumedDigest simulates first, resumes it as whole, and returns the digest of the model.

@@ -60,7 +60,7 @@ type resizedConn struct {
 }
 
 func (c resizedConn) Request(ctx context.Context, subject string, data []byte) ([]byte, error) {
-	if h := new(protocol.Hello); protocol.Decode(data, h) == nil && h.Worker != "" && h.Rules != 0 {
+	if h := new(protocol.Hello); protocol.Decode(data, h) == nil && h.Worker != "" && h.Release != "" {
 		for i, m := range h.Clients {
 			h.Clients[i].Samples += uint64(c.process.extraSamples[m.Client])
 		}

@@ -77,7 +77,6 @@ type meteredConn struct {
 }
 
 type transferMeter struct {
-	oldLeader bool // the leader seems to be of release 0.2.0
 	loseFrame int64
 
 	uploadedFrames, downloadedBytes atomic.Int64
@@ -96,9 +95,6 @@ func (c meteredConn) countFrame(subject string, data []byte) (lose bool) {
 }
 
 func (c meteredConn) Publish(subject string, data []byte) error {
-	if c.oldLeader && strings.Contains(subject, ".result.") {
-		panic("a leader of 0.2.0 acknowledges no published frame")
-	}
 	if c.countFrame(subject, data) {
 		return nil
 	}
@@ -108,13 +104,9 @@ func (c meteredConn) Publish(subject string, data []byte) error {
 func (c meteredConn) Request(ctx context.Context, subject string, data []byte) ([]byte, error) {
 	c.countFrame(subject, data)
 	answer, err := c.Conn.Request(ctx, subject, data)
-	var reply protocol.Reply
-	switch {
-	case strings.Contains(subject, ".part."):
+	if strings.Contains(subject, ".part.") {
 		c.downloadSubject.Store(subject)
 		c.downloadedBytes.Add(int64(len(answer)))
-	case c.oldLeader && strings.Contains(subject, ".result.") && protocol.Decode(answer, &reply) == nil:
-		answer = protocol.Encode(protocol.Reply{Error: reply.Error})
 	}
 	return answer, err
 }
@@ -196,13 +188,6 @@ func TestInitialModelIsPipelined(t *testing.T) {
 		if took := time.Duration(l.meter.lastFrameAt.Load() - l.meter.firstFrameAt.Load()); took > 5*transferRoundTrip {
 			t.Errorf("%d frames took %v, with round trips of %v", transferFrames, took, transferRoundTrip)
 		}
-	})
-}
-
-func TestInitialModelReachesAnOldLeader(t *testing.T) {
-	inTransferLab(t, 1, func(l *transferLab) {
-		l.meter.oldLeader = true
-		l.wantInitialModel(l.startWorkerWithSeed(1), transferFrames)
 	})
 }
 

@@ -7,14 +7,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/record"
 	"weir/report/causes"
 )
 
-func TestWaitsAreLoggedOnlyUnderTheirRules(t *testing.T) {
+func TestAWaitForTheAggregationFunctionIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w waitTracker
 		sealedAt := time.Now()
@@ -23,12 +22,9 @@ func TestWaitsAreLoggedOnlyUnderTheirRules(t *testing.T) {
 		time.Sleep(time.Millisecond) // in the log
 		d := &ledger.Decision{Commit: new(ledger.Commit), Assign: []ledger.Assignment{{Client: 2}}}
 		w.recordDecision(d, time.Now(), int64(time.Since(sealedAt)))
-		for rules, want := range map[ledger.Rules]protocol.Waits{
-			semantics.Release050: {}, semantics.Release060: {Process: 7, Function: int64(time.Second)},
-		} {
-			if got := w.collectWaits(rules, 2, &protocol.Report{ProcessWait: 7}); got != want {
-				t.Errorf("rules %d: got %+v, want %+v", rules, got, want)
-			}
+		want := protocol.Waits{Process: 7, Function: int64(time.Second)}
+		if got := w.collectWaits(2, &protocol.Report{ProcessWait: 7}); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
 		}
 	})
 }

@@ -1,7 +1,7 @@
 package protocol
 
 // NodeRequest is a download request to one node. At most one of its pointers is set, and Part is then
-// ignored. Nodes up to release 0.3.0 read only Part, so the sender names a version that nobody has.
+// ignored.
 type NodeRequest struct {
 	Part
 	// Want asks this node for an Offer.

@@ -61,6 +61,7 @@ type Newest struct {
 type Beat struct {
 	Newest
 	Run     string // the run's id
+	Release string // the leader's build.Number
 	Node    string
 	Term    uint64
 	Stopped string // why the run ended, or empty
@@ -70,10 +71,8 @@ type Beat struct {
 	// Listening is set while a new run checks whether another run of its name uses the same NATS.
 	// Only nodes use it.
 	Listening bool `json:",omitzero"`
-	// Parts is set if the leader supports paginated heartbeats (Hello.From and Hello.Until).
-	Parts bool `json:",omitzero"`
-	// RunRules is the run's semantics version. Leaders of 0.1.0 and 0.2.0 do not send it.
-	RunRules *ledger.Rules `json:",omitzero"`
+	// RunRules is the run's semantics version.
+	RunRules ledger.Rules
 	// Evaluated is 1 + the newest version whose evaluation is in the log, and Best 1 + the best one
 	// by checkpoint.best; 0 is none. They tell workers which saved client states are still needed.
 	Evaluated uint64 `json:",omitzero"`
@@ -91,6 +90,7 @@ type Beat struct {
 type Hello struct {
 	Newest  // the newest version that the worker has heard of
 	Worker  string
+	Release string   // the worker's build.Number
 	Process string   // random ID for each start of the worker; only one process per worker name takes part
 	After   []string // earlier processes that used the same folder; its lock proves that they have exited
 	Config  string   // digest of the worker's configuration; empty once the worker is admitted
@@ -99,8 +99,6 @@ type Hello struct {
 	Clients []Member
 	// Since names an earlier exchange with the same clients. If it is set, Clients has only those that have changed.
 	Since ExchangeID `json:",omitzero"`
-	// Rules is the newest semantics version that the worker supports; 0 up to release 0.2.0.
-	Rules ledger.Rules `json:",omitzero"`
 	// From and Until paginate Clients, which lists the worker's clients in [From, Until). An Until
 	// of 0 means no upper bound. A worker with more than MaxClients sends several heartbeats.
 	From     uint32   `json:",omitzero"`
@@ -121,8 +119,7 @@ type Hello struct {
 	IsDraining bool `json:",omitzero"`
 	// DiskError is the system's reason while the worker cannot write a client's state, which holds up the client's update.
 	DiskError string `json:",omitzero"`
-	// Delays is zero up to release 0.6.0.
-	Delays Delays `json:",omitzero"`
+	Delays    Delays `json:",omitzero"`
 	// Scripts has the phases of the worker's prepared scripts.
 	Scripts []phase.Status `json:",omitzero"`
 	// Findings has the worker's passing findings, and lasting ones that this leader has not acknowledged.
@@ -188,7 +185,6 @@ type Sync struct {
 	Time    int64 `json:",omitzero"`
 	Task    Task  `json:",omitzero"`
 	Clients []Note
-	Rules   ledger.Rules `json:",omitzero"` // the semantics version that the worker must follow
 	// Stamp is a reading of a clock of this leader that never stands still, in nanoseconds; see Timing.
 	Stamp int64 `json:",omitzero"`
 	// ID is set if the next heartbeat may name this exchange in Hello.Since.
@@ -216,8 +212,8 @@ type Task struct {
 }
 
 // Result is a worker's response to a Task. The description of a problem is followed by the initial
-// model, in results of whole frames. A worker waits for a reply before it sends the next one, unless
-// the leader has set Reply.Window.
+// model, in results of whole frames. A worker may publish MaxInFlight frames ahead of Reply.Received,
+// for which a Result without frames asks.
 type Result struct {
 	Process string
 	Task    Task
@@ -447,7 +443,7 @@ func DecodeFrame(b []byte) (Frame, error) {
 type Want struct {
 	Have    uint64 // 1 + the version that the requester has; 0 for none
 	AtLeast uint64
-	Most    int `json:",omitzero"` // maximum bytes that may follow the Offer; 0 requests all of part 0
+	Most    int `json:",omitzero"` // maximum bytes that may follow the Offer; 0 leaves that to the node
 	// InitialDigest is the ledger.Digest of a model that the requester expects version 0 to be.
 	InitialDigest string `json:",omitzero"`
 }
@@ -457,23 +453,18 @@ type Offer struct {
 	Node    string
 	Version uint64
 	Whole   bool // the full model; otherwise one delta per version
-	Parts   int
 	Bytes   int
 	Behind  bool  // the node cannot serve AtLeast to this requester yet: retry
 	Wait    int64 `json:",omitzero"` // nanoseconds to wait before retrying
-	// Pieces is set if the node supports byte ranges (Want.Most and Part.Most).
-	Pieces bool `json:",omitzero"`
 	// MatchesInitial is set if version 0 is the newest, and has Want.InitialDigest. There is nothing to download.
 	MatchesInitial bool `json:",omitzero"`
 }
 
-// Part is a request for one part of an Offer: up to Most bytes from the offset From. A node without
-// Offer.Pieces sends the part with the number Part instead, which consists of whole frames.
+// Part is a request for one part of an Offer: up to Most bytes from the offset From.
 type Part struct {
 	Have    uint64
 	Version uint64
 	Whole   bool
-	Part    int
 	From    int `json:",omitzero"`
 	Most    int `json:",omitzero"`
 }
@@ -496,10 +487,8 @@ func DecodeOffer(b []byte) (o Offer, part []byte, err error) {
 	return o, r.Rest, Decode(head, &o)
 }
 
-// NoSuchClient begins the error for a Control that names a client which never joined.
-const NoSuchClient = "the run has no client"
-
-// UnknownClientError is the text of that error. A Reply marks it with IsClientUnknown.
+// UnknownClientError is the error for a Control that names a client which never joined. A Reply marks it
+// with IsClientUnknown.
 type UnknownClientError string
 
 func (e UnknownClientError) Error() string { return string(e) }
@@ -519,9 +508,6 @@ type Reply struct {
 	Error           string `json:",omitempty"`
 	IsClientUnknown bool   `json:",omitzero"` // Error is an UnknownClientError
 
-	// Window is set if the leader states Received, so that a worker may publish MaxInFlight frames of
-	// the initial model ahead of it. A Result without frames asks for Received.
-	Window bool `json:",omitzero"`
 	// Received is the number of frames of the initial model that the leader has accepted.
 	Received int `json:",omitzero"`
 	// Sum answers Result.Resume with the ChecksumValues of those frames. A worker whose model begins

@@ -1,7 +1,7 @@
 package protocol
 
 // Stretch is the factor by which a run with many workers lengthens the intervals of its idle traffic, and
-// the timeouts that depend on them. Zero counts as one: leaders up to release 0.6.0 announce none.
+// the timeouts that depend on them. Zero counts as one.
 type Stretch uint8
 
 const (

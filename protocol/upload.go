@@ -17,8 +17,7 @@ type Grant struct {
 	Frames int
 }
 
-// uploadRequestRound marks an UploadRequest. Leaders up to 0.6.0, which a request may reach during a
-// failover, ignore the failure of a future round.
+// uploadRequestRound marks an UploadRequest. No round has that number.
 const uploadRequestRound = math.MaxUint64
 
 // AsFrame returns the request as a message of its update, so that it keeps its order among the frames.

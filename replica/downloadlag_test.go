@@ -44,9 +44,6 @@ func TestLagEqualsThePlainDistances(t *testing.T) {
 			if want := floats.Distance(exact, m.Exact(), 2); math.Abs(got.Rounding-want) > 1e-9 {
 				t.Errorf("%s, %d parameters: the rounding error is %g, want %g", format, dim, got.Rounding, want)
 			}
-			if old := c.UnderRules(ledger.RulesV6); startLagMeter(m, &old).InitialSketch != nil {
-				t.Error("a run of 0.5.0 measures a lag, which its older nodes do not record")
-			}
 		}
 	}
 }

@@ -24,7 +24,7 @@ func TestWaitsSurviveTheLog(t *testing.T) {
 
 func TestEqualEpochsWithoutSamplesAreEqualWork(t *testing.T) {
 	shares, work := []float64{.25, .75}, []LocalWork{{Rounds: 1, Steps: 10}, {Rounds: 1, Steps: 30}}
-	if weighed := weighSharesByWork(shares, shares, fillInSamples(work, ledger.NewestRules)); weighed != nil {
+	if weighed := weighSharesByWork(shares, shares, fillInSamples(work)); weighed != nil {
 		t.Errorf("the shares are %v", weighed)
 	}
 }

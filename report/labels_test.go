@@ -47,8 +47,7 @@ func TestRowsAreNamedByTheVariedKey(t *testing.T) {
 		}
 	}
 
-	// The sweep files of release 0.4.0 name these rows by its labels.
-	p := Picture{File: "a.svg", Title: "<T> 😀", Against: "time", Runs: []string{"fedavg with memory", "adam"}}
+	p := Picture{File: "a.svg", Title: "<T> 😀", Against: "time", Runs: []string{"sgd", "adam"}}
 	svg, err := c.DrawPicture(runs, p)
 	must(t, err)
 	for decoder := xml.NewDecoder(bytes.NewReader(svg)); err == nil; {

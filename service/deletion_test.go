@@ -18,8 +18,8 @@ func newWorldWithFinishedRun(t *testing.T) *world {
 	return w
 }
 
-// A server of 0.2.0 skips the command, so it must change nothing that later commands depend on.
-func TestDeletionKeepsOldServersInStep(t *testing.T) {
+// The later commands of a stored log assume that a deletion changes neither the revision nor the run numbers.
+func TestDeletionKeepsTheRevisionAndTheRunNumbers(t *testing.T) {
 	w := newWorldWithFinishedRun(t)
 	if err := w.apply(Command{Kind: CmdDelete, Run: Run{Number: 2}}); !errors.Is(err, ErrRunNotFinished) {
 		t.Errorf("deleting a queued run: %v", err)
@@ -30,26 +30,25 @@ func TestDeletionKeepsOldServersInStep(t *testing.T) {
 	w.must(repeated)
 	old, err := old.Apply(repeated)
 	if err != nil || old.Revision != w.Revision || old.Last != w.Last || len(old.Runs) != len(w.Runs) {
-		t.Errorf("the old server has %+v, and the new one %+v: %v", old, w.State, err)
+		t.Errorf("without the deletion the state is %+v, and with it %+v: %v", old, w.State, err)
 	}
 	if r := w.Runs[0]; !r.Deleted || r.Result != "" || r.Name != "" {
 		t.Errorf("the tombstone: %+v", r)
 	}
 }
 
-func TestRetentionWaitsForItsTimeAndForAllServers(t *testing.T) {
+func TestRetentionWaitsForItsTime(t *testing.T) {
 	for _, c := range []struct {
 		name               string
 		retention, elapsed int64
-		upgraded, deleted  bool
+		deleted            bool
 	}{
-		{"expired", 1000, 1001, true, true},
-		{"not yet expired", 1000, 1000, true, false},
-		{"no retention period", 0, 1e9, true, false},
-		{"a server of 0.2.0", 1000, 1001, false, false},
+		{"expired", 1000, 1001, true},
+		{"not yet expired", 1000, 1000, false},
+		{"no retention period", 0, 1e9, false},
 	} {
 		w := newWorldWithFinishedRun(t)
-		w.liveness.Retention, w.machines["srv1"].Deletes = c.retention, c.upgraded
+		w.liveness.Retention = c.retention
 		w.liveness.Now += c.elapsed
 		if w.settle(); w.Runs[0].Deleted != c.deleted || w.Runs[1].Deleted {
 			t.Errorf("%s: %+v", c.name, w.Runs)

@@ -7,13 +7,12 @@ import "cmp"
 
 // Report is the status that a machine sends to the leader, every second and on every change.
 type Report struct {
-	Runs    int               `json:"runs"`             // the machine's limit of concurrent runs
-	Share   int               `json:"share,omitzero"`   // a site's capacity weight: its number of GPUs, or else of cores
-	Own     bool              `json:"own,omitzero"`     // the site has its own data
-	Learns  bool              `json:"learns,omitzero"`  // the server is a raft learner: it has no vote yet
-	Deletes bool              `json:"deletes,omitzero"` // the server's build knows CmdDelete
-	Builds  []string          `json:"builds"`           // the builds that the machine can start, the current one first
-	Answers map[uint64]Answer `json:"answers"`          // the machine's status for each run, by run number
+	Runs    int               `json:"runs"`            // the machine's limit of concurrent runs
+	Share   int               `json:"share,omitzero"`  // a site's capacity weight: its number of GPUs, or else of cores
+	Own     bool              `json:"own,omitzero"`    // the site has its own data
+	Learns  bool              `json:"learns,omitzero"` // the server is a raft learner: it has no vote yet
+	Builds  []string          `json:"builds"`          // the builds that the machine can start, the current one first
+	Answers map[uint64]Answer `json:"answers"`         // the machine's status for each run, by run number
 }
 
 // Status is a machine's status for one run.

@@ -210,11 +210,10 @@ func TestLongerFirstStepsDoNotHelpAttackers_Full(t *testing.T) {
 // attackAlways returns the accuracy under the given rules if three clients send only wrong updates.
 func attackAlways(t *testing.T, rules ledger.Rules, sets ...string) float64 {
 	t.Helper()
-	cfg, err := load(t, "attacked.yaml", sets...).WithDefaultsOf(rules)
-	if err != nil {
-		t.Fatal(err)
+	if rules == ledger.RulesV3 { // the defaults of that release
+		sets = append(sets, "aggregate.fresh=0.5", "selection.kind=random")
 	}
-	accuracy, _, _ := attack(t, cfg, 1)
+	accuracy, _, _ := attack(t, load(t, "attacked.yaml", sets...).UnderRules(rules), 1)
 	return accuracy
 }
 

@@ -86,7 +86,6 @@ func TestNothingIsLost(t *testing.T) {
 			t.Run(rule+" "+policy[0], func(t *testing.T) {
 				sets := slices.Concat(policy, []string{"compress=" + rule})
 				if policy[0] == "aggregate={kind: co2, weights: share}" {
-					conservesUnder(t, ledger.RulesV4, sets)
 					sets = append(sets, "clients.link.up=100bit") // a paced client has two updates pending only on a slow link
 				}
 				conserves(t, sets)
@@ -96,11 +95,7 @@ func TestNothingIsLost(t *testing.T) {
 }
 
 func conserves(t *testing.T, sets []string) *arrivals {
-	return conservesUnder(t, ledger.NewestRules, sets)
-}
-
-func conservesUnder(t *testing.T, rules ledger.Rules, sets []string) *arrivals {
-	cfg := load(t, "lossy.yaml", append(sets, "aggregate.max_norm=0")...).UnderRules(rules)
+	cfg := load(t, "lossy.yaml", append(sets, "aggregate.max_norm=0")...)
 	quadratic, err := cfg.OpenProblem(context.Background(), problem.Machine{})
 	if err != nil {
 		t.Fatal(err)

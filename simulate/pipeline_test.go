@@ -11,7 +11,6 @@ import (
 	"weir/config"
 	"weir/internal/suite"
 	_ "weir/internal/suite/seeded"
-	"weir/ledger"
 )
 
 // The worked example of docs/communication.md#co2. Version v is the paper's x_{v+1}: it has the
@@ -148,9 +147,6 @@ func TestPipelineKeepsItsPromises_Long(t *testing.T) {
 			t.Fatal(err)
 		}
 		isPaced := kind == "co2" || kind == "fedavg"
-		if isPaced && rapid.Bool().Draw(t, "as in 0.3.0") {
-			cfg, isPaced = cfg.UnderRules(ledger.RulesV4), false
-		}
 		r := &rows{}
 		result, err := Run(context.Background(), cfg, Options{Rows: r})
 		if err != nil {
@@ -238,30 +234,22 @@ func TestCommunicationHidesBehindWork(t *testing.T) {
 	}
 }
 
-// A link on which sending takes longer than computing sets the pace: updates leave one after
-// another.
+// A link on which sending takes longer than computing sets the pace.
 func TestSlowLinkSetsThePace(t *testing.T) {
 	r := &rows{}
 	sets := []string{
 		"aggregate.kind=co2", "outer={kind: co2}", "clients.count=4", "clients.concurrency=4", "clients.dropout=0",
 		"clients.speed={kind: fixed, median: 10ms}", "aggregate.weights=share", "stop.versions=50",
 	}
-	result, err := Run(context.Background(), load(t, "small.yaml", sets...).UnderRules(ledger.RulesV4), Options{Rows: r})
+	result, err := Run(context.Background(), load(t, "small.yaml", sets...), Options{Rows: r})
 	if err != nil {
 		t.Fatal(err)
 	}
 	u := r.updates[0]
 	// A paced client needs two versions for a download, a round and an upload, which took u.Arrived.
-	paced := simulated(t, "small.yaml", sets...).Summary
+	paced := result.Summary
 	if per := paced.VirtualSeconds / 50; math.Abs(per/(u.Arrived/2)-1) > .05 || paced.Time.BlockedOnNetwork < .5 {
 		t.Errorf("paced: %v s a version, a cycle takes %v; time shares %+v", per, u.Arrived, paced.Time)
-	}
-	sending := float64(u.BytesUp) * 8 / 1e6
-	if per := result.Summary.VirtualSeconds / 50; per < sending || per > 1.2*sending {
-		t.Errorf("%v s a version, sending takes %v", per, sending)
-	}
-	if s := result.Summary.Time; s.BlockedOnNetwork < .5 || s.Compute > .5 {
-		t.Errorf("time shares %+v", s)
 	}
 }
 

@@ -35,7 +35,7 @@ func newTestRoundParts(t *testing.T, sets ...string) (roundParts[float32], *admi
 	}
 	parts.links = newLinks(cfg, m, l.clock, parts.counters)
 	parts.pool = newPool(t.Context(), func() *workspace[float32] {
-		return &workspace[float32]{p.Operator(), parts.codec, parts.codec.NewEncoder(), parts.roundRules, true}
+		return &workspace[float32]{p.Operator(), parts.codec, parts.codec.NewEncoder(), parts.roundRules}
 	}, parts.codec.Dim(), 1, true)
 	t.Cleanup(parts.clients.close)
 	return parts, l

@@ -42,8 +42,8 @@ func (p *scriptProgress) recordResponse(a *response) {
 }
 
 // hasEndedEarly reports whether the script has exited on purpose, to be started again.
-func (p *scriptProgress) hasEndedEarly(cause *Error) bool {
-	return p.failure != nil && p.failure.HasEndedEarly || isEarlyEndOfRelease070(cause)
+func (p *scriptProgress) hasEndedEarly() bool {
+	return p.failure != nil && p.failure.HasEndedEarly
 }
 
 // crashLoop compares the ends of one client's processes.
@@ -65,7 +65,7 @@ func (l *crashLoop) recordExit(p scriptProgress, exitErr *Error, client int, isU
 		now = crashLoop{place: LocateError(a.Error), from: a.Step, to: a.Step + 1}
 		cause, limit = a.toError(), maxErrorsAtOneStep
 	}
-	if !p.startsOver || p.steps == 0 || p.hasEndedEarly(cause) {
+	if !p.startsOver || p.steps == 0 || p.hasEndedEarly() {
 		*l = crashLoop{}
 		return warning, nil
 	}

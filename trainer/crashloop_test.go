@@ -53,11 +53,6 @@ func TestCrashLoop(t *testing.T) {
 			p.failure.HasEndedEarly = true
 			return p
 		}, true, 0},
-		{"an exit on purpose, with the package of 0.7.0", func(int) scriptProgress {
-			p := raised(9, 7)
-			p.failure.Error = "RuntimeError: " + "the script has ended before the run"
-			return p
-		}, true, 0},
 	} {
 		var loop crashLoop
 		got := 0

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/semantics"
 	"weir/problem"
 )
 
@@ -66,20 +65,17 @@ func TestAnUndefinedPrimaryMetricShowsDivergence(t *testing.T) {
 	for _, c := range []struct {
 		name, metrics, undefined, deciding string
 		version                            uint64
-		rules                              uint8
 		hasDiverged                        bool
 	}{
-		{"the first", "nll error", "nll", "", 4, semantics.Newest, true},
-		{"the first of two losses", "test_loss penalty_loss", "test_loss", "", 4, semantics.Newest, true},
-		{"the only one, which should rise", "auc", "auc", "", 4, semantics.Newest, true},
-		{"a deciding one", "error auc", "auc", "auc", 4, semantics.Newest, true},
-		{"a secondary one", "error auc", "auc", "error", 4, semantics.Newest, false},
-		{"the first, beside a finite loss", "auc loss", "auc", "auc", 4, semantics.Newest, false},
-		{"the first, of the initial model", "auc error", "auc", "auc", 0, semantics.Newest, false},
-		{"the first, in a run of 0.8.0", "nll error", "nll", "", 4, semantics.Release080, false},
-		{"a secondary one, in a run of 0.7.0", "error auc", "auc", "", 4, semantics.Release070, true},
+		{"the first", "nll error", "nll", "", 4, true},
+		{"the first of two losses", "test_loss penalty_loss", "test_loss", "", 4, true},
+		{"the only one, which should rise", "auc", "auc", "", 4, true},
+		{"a deciding one", "error auc", "auc", "auc", 4, true},
+		{"a secondary one", "error auc", "auc", "error", 4, false},
+		{"the first, beside a finite loss", "auc loss", "auc", "auc", 4, false},
+		{"the first, of the initial model", "auc error", "auc", "auc", 0, false},
 	} {
-		run := RunInfo{Rules: problem.RulesNumbered(c.rules), DecidingMetrics: strings.Fields(c.deciding)}
+		run := RunInfo{DecidingMetrics: strings.Fields(c.deciding)}
 		p := Pool[float32]{&pool{run: run}, &problem.Description{}}
 		values := map[string]float64{}
 		for name := range strings.FieldsSeq(c.metrics) {

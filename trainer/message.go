@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strings"
 
+	"weir/internal/build"
 	"weir/internal/json"
 	"weir/internal/phase"
 	"weir/problem"
@@ -31,7 +33,26 @@ type helloMessage struct {
 	Personal bool   `json:"personal"` // the program wants the client's state with validate requests
 
 	Statistics bool `json:"statistics"` // the program also aggregates statistics, such as BatchNorm's
+
+	Language  any `json:"language"`
+	Libraries any `json:"libraries"` // versions by name
 	reportedError
+}
+
+// checkPackageRelease returns an error if the program uses weir's Python package of another release. Up to
+// 0.9.0 the package does not name itself, so the rest of its hello identifies it.
+func (h *helloMessage) checkPackageRelease() error {
+	language, _ := h.Language.(string)
+	libraries, hasLibraries := h.Libraries.(map[string]any)
+	release, namesPackage := libraries["weir"].(string)
+	isEarlierPackage := strings.HasPrefix(language, "Python 3.") && hasLibraries && h.Vectors == "shared" && h.Personal && h.Statistics
+	if !namesPackage && !isEarlierPackage {
+		return nil
+	}
+	if err := build.CheckRelease("its Python package", release); err != nil {
+		return &Error{What: "cannot start: " + err.Error(), unsupported: true}
+	}
+	return nil
 }
 
 // describeMessage is a program's second message, which describes its model.

@@ -246,7 +246,7 @@ func (s *session) handshake(in *bufio.Reader) error {
 	case s.pool.run.IsPrepared && d.Timeline == nil:
 		return newProtocolError("calls weir.join or weir.serve, so it needs a config of its own, and weir sim or weir launch. %s", prepareAdvice)
 	case s.pool.run.MustOverlap && !d.Overlaps:
-		return newProtocolError("does not support local.overlap: that needs a script that calls weir.join, with the package weir 0.3.0 or later")
+		return newProtocolError("does not support local.overlap: that needs a script that calls weir.join")
 	}
 	if err := s.pool.checkPrivateDescription(&d.modelDescription); err != nil {
 		return err
@@ -334,6 +334,9 @@ func (s *session) readHello(in *bufio.Reader) error {
 			h.Protocol, protocolVersion)
 	case h.Vectors != "shared" && h.Vectors != "stream":
 		return newProtocolError("requested vectors as %q: must be shared or stream", h.Vectors)
+	}
+	if err := h.checkPackageRelease(); err != nil {
+		return err
 	}
 	s.streamsVectors, s.sendsStateWithValidation, s.wantsStatistics = h.Vectors == "stream", h.Personal, h.Statistics
 	s.pool.mu.Lock()

@@ -36,7 +36,7 @@ func SendControl(ctx context.Context, cluster config.Cluster, operator *keys.Fol
 	if err := protocol.Decode(answer, &reply); err != nil {
 		return err
 	}
-	if reply.IsClientUnknown || isClientUnknownInRelease070(reply) {
+	if reply.IsClientUnknown {
 		return protocol.UnknownClientError(reply.Error)
 	}
 	if reply.Error != "" {

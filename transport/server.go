@@ -219,8 +219,7 @@ const (
 var earlyClosePattern = regexp.MustCompile("TLS handshake error: (EOF|.*connection reset by peer)$")
 
 // overflowCause explains a full queue, in the server or in a subscriber.
-const overflowCause = "messages arrive faster than their receiver handles them, so some are lost and sent again: check its load and link; " +
-	"workers up to 0.6.0 do not wait for their turn to upload, so upgrade them or lower clients.concurrency"
+const overflowCause = "messages arrive faster than their receiver handles them, so some are lost and sent again: check its load and link"
 
 func (l *serverLog) Noticef(format string, v ...any) {
 	switch text := fmt.Sprintf(format, v...); {

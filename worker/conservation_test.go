@@ -19,7 +19,6 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/fleet"
-	"weir/internal/semantics"
 	"weir/ledger"
 	"weir/problem"
 	"weir/transport"
@@ -232,7 +231,7 @@ func (f *faultScenario) state(client uint32, dir string) *savedClient[float64] {
 
 // account compares one client's work with where it went.
 func (f *faultScenario) account(client uint32, dir string) {
-	if !f.codec.Owes() && semantics.Has(f.cfg.Rules(), semantics.VoidRoundsAreDropped) {
+	if !f.codec.Owes() {
 		f.checkOwnWork(client)
 		return
 	}
@@ -288,19 +287,15 @@ func TestNothingIsLostAndNothingTwice(t *testing.T) {
 			t.Run(fmt.Sprintf("%s pipeline %d", name, pipeline), func(t *testing.T) {
 				t.Parallel() // it mostly waits for the disk
 				for seed := range *lives {
-					conservesEventfully(t, seed, rule, pipeline, 20, ledger.NewestRules)
+					conservesEventfully(t, seed, rule, pipeline, 20)
 				}
 			})
 		}
 	}
-	t.Run("none under rules 7", func(t *testing.T) { // such a run carries a refused update into the next
-		t.Parallel()
-		conservesEventfully(t, 0, rules["none"], 0, 20, ledger.RulesV7)
-	})
 	for _, name := range []string{"none", "econtrol"} {
 		t.Run(name+" in several frames", func(t *testing.T) {
 			t.Parallel()
-			conservesEventfully(t, 2, rules[name], 1, 70_000, ledger.NewestRules)
+			conservesEventfully(t, 2, rules[name], 1, 70_000)
 		})
 	}
 }
@@ -309,10 +304,10 @@ var lives = flag.Uint64("lives", 2, "lives of a worker under each rule, half of 
 
 // conservesEventfully checks lives until one has had enough commits and faults. Their numbers
 // depend on the order of goroutines too; the law must hold in every scenario.
-func conservesEventfully(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int, version ledger.Rules) {
+func conservesEventfully(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int) {
 	for range 5 {
 		var eventful bool
-		synctest.Test(t, func(t *testing.T) { eventful = conserves(newFaultScenario(t, seed, rule, pipeline, dim, version)) })
+		synctest.Test(t, func(t *testing.T) { eventful = conserves(newFaultScenario(t, seed, rule, pipeline, dim)) })
 		if eventful {
 			return
 		}
@@ -337,7 +332,7 @@ func conserves(f *faultScenario) (eventful bool) {
 
 // newFaultScenario is a run that workers may join, with a leader that damages updates and has
 // little patience.
-func newFaultScenario(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int, version ledger.Rules) *faultScenario {
+func newFaultScenario(t *testing.T, seed uint64, rule func(*compress.Config), pipeline, dim int) *faultScenario {
 	cfg := testConfig(t, func(c *config.Config) {
 		rule(&c.Compress)
 		c.Local.Pipeline = pipeline
@@ -347,7 +342,7 @@ func newFaultScenario(t *testing.T, seed uint64, rule func(*compress.Config), pi
 		if seed%2 == 1 {
 			c.Aggregate.Policy = aggregate.FedAvg{Deadline: config.Duration(time.Second)}
 		}
-	}).UnderRules(version)
+	})
 	codec, err := compress.NewCodec[float64](cfg.Compress, dim, cfg.Seed)
 	if err != nil {
 		t.Fatal(err)

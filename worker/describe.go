@@ -62,7 +62,7 @@ func SendDescription[T vec.Float](
 	}
 	s := &initialModelSender[T]{conn: conn, subject: subject, template: template, codec: codec, x: x}
 	next := reply.Received
-	if last := codec.Fragments() - 1; reply.Window && next < last { // the last frame ends the task, so no request may follow it
+	if last := codec.Fragments() - 1; next < last { // the last frame ends the task, so no request may follow it
 		err, next = s.publishFrames(ctx, next, last), last
 	}
 	for ; next < codec.Fragments() && err == nil; next++ {

@@ -57,7 +57,7 @@ func (r *modelReader[T]) downloadFromAnyNode(ctx context.Context, conn transport
 	if offer.MatchesInitial && d.request.InitialDigest != "" {
 		return nil
 	}
-	from := downloadSource{conn: transport.ConnTo(conn, offer.Node), subject: s.FetchFrom(offer.Node), hasPieces: true}
+	from := downloadSource{conn: transport.ConnTo(conn, offer.Node), subject: s.FetchFrom(offer.Node)}
 	if d.canResumeAt(offer) {
 		if err := d.downloadRest(ctx, &r.link, from); d.decoder != nil {
 			return err
@@ -76,9 +76,7 @@ func (r *modelReader[T]) downloadFromAnyNode(ctx context.Context, conn transport
 	if err := decoder.write(first); err != nil {
 		return err
 	}
-	if d.decoder, from.hasPieces = decoder, offer.Pieces; len(first) > 0 {
-		from.part.Part = 1
-	}
+	d.decoder = decoder
 	if answer.isDirect && !d.sawInvalidBytes {
 		from.stripes = &stripedDownload{picker: &r.link.picker, router: conn, subjects: s, offer: offer, senders: map[string]bool{}}
 	}
@@ -93,11 +91,11 @@ func (d *download[T]) canResumeAt(o protocol.Offer) bool {
 		return false
 	}
 	begun := d.decoder.offer
-	if !begun.Pieces || begun.Version < d.request.AtLeast {
+	if begun.Version < d.request.AtLeast {
 		return false
 	}
-	encodedAlike := o.Whole == begun.Whole && o.Bytes == begun.Bytes // releases encode zeros differently
-	return o.Wait > 0 || o.Pieces && (o.Version > begun.Version || o.Version == begun.Version && encodedAlike)
+	encodedAlike := o.Whole == begun.Whole && o.Bytes == begun.Bytes
+	return o.Wait > 0 || o.Version > begun.Version || o.Version == begun.Version && encodedAlike
 }
 
 // downloadRest downloads what the decoder lacks. It drops the decoder after an error from which no
@@ -121,21 +119,16 @@ func (d *download[T]) downloadRest(ctx context.Context, link *downloadLink, from
 
 // downloadSource identifies the node and the version to download.
 type downloadSource struct {
-	conn      transport.Conn
-	subject   string
-	part      protocol.Part    // the first part that is missing
-	hasPieces bool             // the node serves byte ranges
-	stripes   *stripedDownload // nil if all bytes come from this node
+	conn    transport.Conn
+	subject string
+	part    protocol.Part    // the first part that is missing
+	stripes *stripedDownload // nil if all bytes come from this node
 }
 
 // downloadBytes passes a download to sink until sink is complete. The download ends at the offset
 // end at the latest.
 func (l *downloadLink) downloadBytes(ctx context.Context, from downloadSource, end int, sink downloadSink) error {
-	get := l.downloadPieces
-	if !from.hasPieces {
-		get = l.downloadParts
-	}
-	err := get(ctx, from, end, sink)
+	err := l.downloadPieces(ctx, from, end, sink)
 	if err == nil && !sink.isComplete() {
 		err = fmt.Errorf("%w: frames are missing after %d bytes", errInvalidOffer, end)
 	}
@@ -243,26 +236,4 @@ func sleep(ctx context.Context, d time.Duration) error {
 	case <-time.After(d):
 		return nil
 	}
-}
-
-// downloadParts downloads numbered parts one after another. Nodes of the first release ignore From
-// and Most, and send whole frames.
-func (l *downloadLink) downloadParts(ctx context.Context, from downloadSource, end int, sink downloadSink) error {
-	for p := from.part; p.From < end && !sink.isComplete(); p.Part++ {
-		p.Most = l.pieceSize()
-		began := time.Now()
-		b, err := l.request(ctx, from.conn, from.subject, protocol.Encode(p), maxPieceTimeout)
-		if err != nil {
-			return err
-		}
-		if len(b) == 0 {
-			return errModelVersionEvicted
-		}
-		l.recordPiece(len(b), time.Since(began))
-		if err := sink.write(b); err != nil {
-			return err
-		}
-		p.From += len(b)
-	}
-	return nil
 }

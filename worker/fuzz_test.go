@@ -126,8 +126,8 @@ func FuzzOffer(f *testing.F) {
 		return b
 	}
 	whole, first, second := frames(r.codec.Whole, 0), frames(r.codec.Delta, 5), frames(r.codec.Delta, 6)
-	f.Add(false, protocol.Encode(protocol.Offer{Node: "n", Version: 9, Whole: true, Parts: 1, Bytes: len(whole)}), whole, []byte{})
-	f.Add(true, protocol.Encode(protocol.Offer{Node: "n", Version: 6, Parts: 2, Bytes: len(first) + len(second)}), first, second)
+	f.Add(false, protocol.Encode(protocol.Offer{Node: "n", Version: 9, Whole: true, Bytes: len(whole)}), whole, []byte{})
+	f.Add(true, protocol.Encode(protocol.Offer{Node: "n", Version: 6, Bytes: len(first) + len(second)}), first, second)
 	f.Add(true, protocol.Encode(protocol.Offer{Node: "n", Version: 4, Behind: true}), []byte{}, []byte{})
 	subjects := transport.NewSubjects("test").WithRun("run").WithSender("w")
 	f.Fuzz(func(t *testing.T, holds bool, offer, first, second []byte) {

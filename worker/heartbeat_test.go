@@ -9,8 +9,7 @@ import (
 	"weir/transport"
 )
 
-// Hellos that follow each other name every client once, each as many as an answer has room for. A
-// leader of the first release is told of all clients at once.
+// Hellos that follow each other name every client once, each as many as an answer has room for.
 func TestHeartbeatsNameEveryClient(t *testing.T) {
 	cfg := testConfig(t, func(c *config.Config) { c.Clients.Count = 2*protocol.MaxClients + 1 })
 	own := Config{Name: "w", Dir: t.TempDir(), Run: cfg, Subjects: transport.NewSubjects(cfg.Name), Cores: 1, Log: logger(t)}
@@ -21,21 +20,18 @@ func TestHeartbeatsNameEveryClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for parts, want := range map[bool]int{false: 1, true: 3} {
-		w.leader.heartbeat.Parts = parts
-		next, hellos := uint32(0), 0
-		for done := false; !done; hellos++ {
-			h := w.buildHeartbeat(false)
-			for _, m := range h.Clients {
-				if m.Client != next || !h.Covers(next) {
-					t.Fatalf("client %d is named after %d, in a hello from %d until %d", m.Client, next, h.From, h.Until)
-				}
-				next++
+	next, hellos := uint32(0), 0
+	for done := false; !done; hellos++ {
+		h := w.buildHeartbeat(false)
+		for _, m := range h.Clients {
+			if m.Client != next || !h.Covers(next) {
+				t.Fatalf("client %d is named after %d, in a hello from %d until %d", m.Client, next, h.From, h.Until)
 			}
-			w.heartbeats.nextClientID, done = h.Until, h.Until == 0
+			next++
 		}
-		if hellos != want || next != uint32(cfg.Clients.Count) {
-			t.Errorf("%d hellos name %d clients", hellos, next)
-		}
+		w.heartbeats.nextClientID, done = h.Until, h.Until == 0
+	}
+	if hellos != 3 || next != uint32(cfg.Clients.Count) {
+		t.Errorf("%d hellos name %d clients", hellos, next)
 	}
 }

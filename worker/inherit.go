@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
+	"weir/internal/build"
 	"weir/ledger"
 	"weir/protocol"
 )
@@ -17,10 +18,10 @@ import (
 // A run keeps the semantics version (ledger.Rules) and the defaults that it started with. A worker
 // needs both before it opens its problem, because they determine how the data are read. So the
 // worker starts with its best guess, and restarts if its folder or the leader shows that the guess
-// was wrong. Leaders and folders of 0.1.0 and 0.2.0 do not always state the semantics version; the
-// worker then tries the versions of both releases.
+// was wrong. Folders of 0.1.0 and 0.2.0 do not state the semantics version; the worker then tries
+// the versions of both releases.
 
-// releasedRules are the semantics versions to try if a run does not state its own, newest first.
+// releasedRules are the semantics versions to try if a folder does not state its own, newest first.
 var releasedRules = []ledger.Rules{ledger.RulesV3, ledger.FirstRules}
 
 // mismatchError wraps an error that another semantics version or other defaults may resolve.
@@ -37,20 +38,20 @@ func (e *mismatchError) Error() string { return e.err.Error() }
 
 func (e *mismatchError) Unwrap() error { return e.err }
 
-// possibleRules returns the semantics versions that a leader's heartbeat allows for its run.
-func possibleRules(b *protocol.Beat) []ledger.Rules {
-	if b.RunRules == nil {
-		return releasedRules
-	}
-	return []ledger.Rules{*b.RunRules}
-}
-
 // wrapRefusal turns a refusal into a mismatchError if the leader sent its config or problem.
 func wrapRefusal(err error, s *protocol.Sync) error {
 	if s.Config == "" && s.Problem == nil {
 		return err
 	}
-	return &mismatchError{err: err, config: []byte(s.Config), rules: possibleRules(&s.Beat), problemDiffers: s.Problem != nil}
+	return &mismatchError{err: err, config: []byte(s.Config), rules: []ledger.Rules{s.RunRules}, problemDiffers: s.Problem != nil}
+}
+
+// checkRelease returns an error if the sender of a heartbeat is of another release.
+func (c *Config) checkRelease(b *protocol.Beat) error {
+	if err := build.CheckRelease("the node "+b.Node, b.Release); err != nil {
+		return &RefusedError{c.Name, err.Error()}
+	}
+	return nil
 }
 
 // checkRules returns an error if the worker's semantics version differs from the run's.
@@ -147,7 +148,7 @@ func wrapOpenError(ctx context.Context, cfg *Config, err error) error {
 	defer subscription.Close()
 	select {
 	case b := <-beats:
-		return &mismatchError{err: err, rules: possibleRules(&b)}
+		return &mismatchError{err: err, rules: []ledger.Rules{b.RunRules}}
 	case <-time.After(leaderDiscoveryTimeout):
 	case <-ctx.Done():
 	}

@@ -12,7 +12,7 @@ import (
 	"weir/protocol"
 )
 
-// A leader of a release names its run's rules only to a worker that it accepts.
+// The worker begins with the newest rules and its own defaults, and learns the run's from the leader.
 func TestAWorkerFindsTheRulesAndDefaultsOfItsRun(t *testing.T) {
 	load := func(sets ...string) config.Config {
 		c, err := config.New(sets...)
@@ -22,7 +22,7 @@ func TestAWorkerFindsTheRulesAndDefaultsOfItsRun(t *testing.T) {
 		return c
 	}
 	run := load("problem.model={kind: logistic, intercept: false}", "local.lr=0.1")
-	all := []ledger.Rules{ledger.NewestRules, ledger.RulesV3, ledger.FirstRules}
+	all := []ledger.Rules{ledger.NewestRules, ledger.FirstRules}
 	errData := errors.New("its problem is not the run's")
 	for _, c := range []struct {
 		name      string
@@ -43,7 +43,7 @@ func TestAWorkerFindsTheRulesAndDefaultsOfItsRun(t *testing.T) {
 			case cfg.Run.Digest() != run.Digest():
 				return wrapRefusal(errors.New("its config is not the run's"), &protocol.Sync{Config: string(run.Shared())})
 			case !c.readsData(cfg.Run.Rules()):
-				return &mismatchError{err: errData, rules: releasedRules}
+				return &mismatchError{err: errData, rules: all[1:]}
 			}
 			return cfg.checkRules(ledger.FirstRules)
 		})

@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,6 +55,16 @@ func TestRefused(t *testing.T) {
 				t.Error("its first hello does not say how it is configured")
 			}
 		})
+	})
+}
+
+func TestALeaderOfAnotherReleaseIsRefused(t *testing.T) {
+	inRun(t, nil, func(t *testing.T, r *testCluster) {
+		r.leader.do(func() { r.leader.release = "9.9.9" })
+		var refused *RefusedError
+		if err := r.host(t.Context(), t, nil); !errors.As(err, &refused) || !strings.Contains(refused.Why, "is weir 9.9.9, and cannot") {
+			t.Errorf("got %v", err)
+		}
 	})
 }
 

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"weir/aggregate"
 	"weir/compress"
 	"weir/config"
+	"weir/internal/build"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/transport"
@@ -20,6 +22,8 @@ import (
 // fakeLeader stands for a whole coordinator: a ledger that decides, in front of it nodes that take
 // turns in leading it. What a node has gathered of an update is gone with it.
 type fakeLeader struct {
+	release string // empty for that of this build
+
 	t        *testing.T
 	cfg      config.Config
 	network  *transporttest.Memory
@@ -192,7 +196,7 @@ func (l *fakeLeader) takeOver() {
 
 func (l *fakeLeader) beatNow() protocol.Beat {
 	b := protocol.Beat{Newest: protocol.Newest{Version: l.machine.Ledger.Version()}, Run: "run", Node: l.node, Term: l.term}
-	b.Stopped = l.machine.Ledger.Stopped()
+	b.Stopped, b.RunRules, b.Release = l.machine.Ledger.Stopped(), l.cfg.Rules(), cmp.Or(l.release, build.Number)
 	return b
 }
 
@@ -234,7 +238,7 @@ func (l *fakeLeader) hello(m transport.Message) {
 		l.t.Error(err)
 		return
 	}
-	sync := protocol.Sync{Refused: l.refusal, Taken: l.taken, Rules: l.cfg.Rules()}
+	sync := protocol.Sync{Refused: l.refusal, Taken: l.taken, Beat: l.beatNow()}
 	l.hellos = append(l.hellos, h)
 	if slices.Contains(l.deadProcesses, h.Process) {
 		return

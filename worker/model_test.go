@@ -194,7 +194,7 @@ func TestPieces(t *testing.T) {
 					t.Fatal(err)
 				}
 				from := downloadSource{
-					conn: conn, subject: subjects.WithSender("w").FetchFrom("node"), part: protocol.Part{From: 10}, hasPieces: true,
+					conn: conn, subject: subjects.WithSender("w").FetchFrom("node"), part: protocol.Part{From: 10},
 				}
 				got := &byteSink{slices.Clone(model[:10]), size}
 				err = new(downloadLink).downloadBytes(t.Context(), from, size, got)

@@ -17,7 +17,6 @@ const (
 	minNodePause    = 5 * time.Millisecond
 	maxNodePause    = time.Second
 	silentNodePause = protocol.Lease // after a timeout; by then a dead node's connection has closed
-	legacyNodePause = time.Minute    // for a node of a release without protocol.NodeRequest
 )
 
 // nodePicker spreads download requests over the nodes with a direct connection, in proportion to

@@ -27,7 +27,7 @@ func TestOldFolder(t *testing.T) {
 			t.Run(fmt.Sprintf("%s pipeline %d", rule, pipeline), func(t *testing.T) {
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) {
-					f := newFaultScenario(t, uint64(pipeline), rules[rule], pipeline, 20, ledger.NewestRules)
+					f := newFaultScenario(t, uint64(pipeline), rules[rule], pipeline, 20)
 					defer f.leader.close()
 					f.mortal = false
 					f.restoreAgainAndAgain(restores)

@@ -11,7 +11,6 @@ import (
 	"weir/config"
 	"weir/internal/build"
 	"weir/internal/logline"
-	"weir/ledger"
 	"weir/problem"
 	"weir/protocol"
 	"weir/transport"
@@ -27,7 +26,7 @@ const schemaRequestTimeout = 10 * time.Second
 // schema that the run's sites share. It implements problem.Machine.AgreeSchema.
 func (c *Config) negotiateTableSchema(ctx context.Context, table *problem.TableSummary) (*problem.Schema, error) {
 	hello := protocol.Encode(protocol.Hello{
-		Worker: c.Name, Process: newProcessID(), Config: c.Run.Digest(), Build: build.Version(), Rules: ledger.NewestRules,
+		Worker: c.Name, Process: newProcessID(), Config: c.Run.Digest(), Build: build.Version(), Release: build.Number,
 		Clients: []protocol.Member{{Client: c.Clients[0]}}, Table: table,
 	})
 	if len(hello) > protocol.MaxMessage/2 {
@@ -50,6 +49,9 @@ func (c *Config) negotiateTableSchema(ctx context.Context, table *problem.TableS
 			c.Conn.SwitchServer()
 			continue
 		case s.Beat = <-beats:
+		}
+		if err := c.checkRelease(&s.Beat); err != nil {
+			return nil, err
 		}
 		if s.Stopped == "" && !s.Listening && time.Now().After(nextRequestAt) {
 			nextRequestAt = time.Now().Add(protocol.HelloEvery / 2)

@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"errors"
-	"math"
 	"time"
 
 	"weir/protocol"
@@ -29,13 +28,6 @@ type pieceRequest struct {
 	isStripe bool          // the node is not the one that has made the offer
 }
 
-// encodeNodeRequest encodes a request that nodes of earlier releases do not know. They read it as a
-// request for a version that nobody has, which all of them answer with no bytes.
-func encodeNodeRequest(r protocol.NodeRequest) []byte {
-	r.Part = protocol.Part{Whole: true, Version: math.MaxUint64}
-	return protocol.Encode(r)
-}
-
 // newPieceRequest chooses the node for a piece.
 func (from *downloadSource) newPieceRequest(p protocol.Part) pieceRequest {
 	r := pieceRequest{conn: from.conn, subject: from.subject, data: protocol.Encode(p)}
@@ -51,7 +43,7 @@ func (from *downloadSource) newPieceRequest(p protocol.Part) pieceRequest {
 	r.isStripe = r.node.name != s.offer.Node
 	if r.isStripe {
 		r.subject = s.subjects.FetchFrom(r.node.name)
-		r.data = encodeNodeRequest(protocol.NodeRequest{Stripe: &protocol.Stripe{Part: p, Bytes: s.offer.Bytes}})
+		r.data = protocol.Encode(protocol.NodeRequest{Stripe: &protocol.Stripe{Part: p, Bytes: s.offer.Bytes}})
 	}
 	return r
 }
@@ -85,7 +77,7 @@ func (s *stripedDownload) releaseNodes(p protocol.Part) {
 		return
 	}
 	s.senders[s.offer.Node] = true
-	done := encodeNodeRequest(protocol.NodeRequest{Done: &p})
+	done := protocol.Encode(protocol.NodeRequest{Done: &p})
 	for node := range s.senders {
 		transport.ConnTo(s.router, node).Publish(s.subjects.FetchFrom(node), done) //nolint:errcheck // see above
 	}
@@ -100,20 +92,18 @@ func (l *downloadLink) requestOffer(
 	var answer []byte
 	var node *downloadNode
 	var began time.Time
-	// After a lost connection or a node of an earlier release, another node is asked first: the routes may
+	// After a lost connection, another node is asked first: the routes may
 	// lead to the same one, and add a hop.
 	needsOffer := func() bool { return !o.isDirect && (err == nil || errors.Is(err, transport.ErrNoResponders)) }
 	for attempt := 0; attempt == 0 || attempt < len(l.picker.nodes) && needsOffer(); attempt++ {
 		if began, node = time.Now(), l.picker.pickNode(conn); node == nil {
 			break
 		}
-		request := encodeNodeRequest(protocol.NodeRequest{Want: &w})
+		request := protocol.Encode(protocol.NodeRequest{Want: &w})
 		answer, err = l.request(ctx, node.conn, s.FetchFrom(node.name), request, l.requestTimeout())
-		switch o.isDirect = len(answer) > 0; {
-		case err != nil:
+		o.isDirect = err == nil
+		if err != nil {
 			node.recordFailure(err)
-		case !o.isDirect:
-			node.pauseFor(legacyNodePause)
 		}
 	}
 	if needsOffer() {
@@ -141,5 +131,5 @@ func (l *downloadLink) requestOffer(
 type nodeOffer struct {
 	protocol.Offer
 	firstBytes []byte
-	isDirect   bool // the node was asked by name, so it supports protocol.NodeRequest
+	isDirect   bool // the node was asked by name
 }

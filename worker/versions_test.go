@@ -69,7 +69,7 @@ func (l *fakeLeader) offer(have uint64) (protocol.Offer, [][]byte) {
 		parts = append(parts, rest[:len(rest)-len(after)])
 		rest = after
 	}
-	o.Parts, o.Bytes = len(parts), len(all)
+	o.Bytes = len(all)
 	return o, parts
 }
 
@@ -85,14 +85,9 @@ func (l *fakeLeader) want(m transport.Message) {
 		return
 	}
 	first := parts[0]
-	if o.Pieces = l.pieces(); o.Pieces {
-		first = first[:min(w.Most, len(first))]
-	}
+	first = first[:min(w.Most, len(first))]
 	l.reply(m, protocol.AppendOffer(nil, o, first))
 }
-
-// pieces says whether this leader serves pieces: every other one is of the first release.
-func (l *fakeLeader) pieces() bool { return l.term%2 == 1 }
 
 func (l *fakeLeader) part(m transport.Message) {
 	var p protocol.Part
@@ -105,12 +100,8 @@ func (l *fakeLeader) part(m transport.Message) {
 		l.reply(m, nil) // it has moved on
 		return
 	}
-	if l.pieces() {
-		all := slices.Concat(parts...)
-		l.reply(m, all[p.From:min(p.From+p.Most, len(all))])
-		return
-	}
-	l.reply(m, parts[p.Part])
+	all := slices.Concat(parts...)
+	l.reply(m, all[p.From:min(p.From+p.Most, len(all))])
 }
 
 func (l *fakeLeader) reply(m transport.Message, b []byte) {

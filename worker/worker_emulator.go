@@ -43,7 +43,7 @@ func (e *emulator[T]) computeWorkload(c *hostedClient[T], assignedSteps int) (ep
 		return 1, 0
 	case rule.ShortensSlowRounds || e.cfg.Run.Stop.Steps > 0: // in other runs a probe would change the amount of training
 		return 0, rule.CountProbeSteps()
-	case rule.Steps > 0 && c.nanosPerEpochOrStep > 0 && e.runFastestStepNanos > 0: // a leader before release 0.7.0 assigns no steps
+	case rule.Steps > 0 && c.nanosPerEpochOrStep > 0 && e.runFastestStepNanos > 0: // the leader has assigned no steps
 		return 0, rule.CountSteps(e.runFastestStepNanos, c.nanosPerEpochOrStep)
 	}
 	return 0, rule.Steps

@@ -119,12 +119,14 @@ func (w *worker[T]) handleTimer() error {
 func (w *worker[T]) handleMessage(m any) error {
 	switch m := m.(type) {
 	case protocol.Beat:
-		isOwnRun, err := w.leader.bindToRun(m)
-		if isOwnRun {
-			w.retryAfterOutage()
-			w.handleLeaderHeartbeat(m)
+		if isOwnRun, err := w.leader.bindToRun(m); !isOwnRun {
+			return err
 		}
-		return err
+		if err := w.checkRelease(&m); err != nil {
+			return err
+		}
+		w.retryAfterOutage()
+		w.handleLeaderHeartbeat(m)
 	case baseDownload[T]:
 		return w.handleBaseDownload(m)
 	case protocol.Notes:

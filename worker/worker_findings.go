@@ -43,7 +43,7 @@ func (c *Config) warn(err error) {
 	}
 }
 
-// maxHeartbeatFindingBytes keeps a heartbeat within the size that the leaders of all releases accept.
+// maxHeartbeatFindingBytes keeps a heartbeat within the size that the leader accepts.
 const maxHeartbeatFindingBytes = 4 << 10
 
 // findingSender decides which findings a heartbeat has. Each leader gets a lasting one until it has answered,

@@ -7,7 +7,7 @@ import (
 )
 
 // uploadGrant is the leader's permission to send the frames of a client's outgoing update. The zero value
-// allows all frames: small updates, and leaders up to 0.6.0, need no grant.
+// allows all frames: small updates need no grant.
 type uploadGrant struct {
 	isRequired bool
 	frames     int       // that may be sent, counted from the first

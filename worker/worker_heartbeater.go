@@ -72,12 +72,8 @@ type heartbeater struct {
 	nameTakenTerm   uint64            // of that leader
 }
 
-// countToCoverClients returns the number of heartbeats needed to list all clients. A leader of
-// the first release needs them in a single heartbeat, as far as they fit.
+// countToCoverClients returns the number of heartbeats needed to list all clients.
 func (h *heartbeater) countToCoverClients() int {
-	if !h.leader.heartbeat.Parts {
-		return 1
-	}
 	return 1 + (h.countClients()-1)/protocol.MaxClients
 }
 

@@ -41,7 +41,7 @@ func TestHeartbeaterExpeditesAllClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var wakeAt time.Time
 		h := heartbeater{
-			leader: &leaderView{heartbeat: protocol.Beat{Parts: true}}, wakeLoopAt: func(at time.Time) { wakeAt = at },
+			leader: new(leaderView), wakeLoopAt: func(at time.Time) { wakeAt = at },
 			countClients: func() int { return protocol.MaxClients + 1 },
 		}
 		h.expedite()

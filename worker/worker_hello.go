@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"weir/internal/build"
-	"weir/ledger"
 	"weir/protocol"
 	"weir/transport"
 )
@@ -22,8 +21,8 @@ func (w *worker[T]) sendHeartbeat() {
 	}
 	now := time.Now()
 	w.heartbeats.nextAt = now.Add(w.heartbeats.drawInterval())
-	// The leader's first heartbeat identifies the run, and says whether heartbeats may be split.
-	if w.leader.subjects == (transport.Subjects{}) || len(w.clients) > protocol.MaxClients && w.leader.heartbeat.Node == "" {
+	// The leader's first heartbeat identifies the run.
+	if w.leader.subjects == (transport.Subjects{}) {
 		w.wakeups.wakeLoopAt(w.heartbeats.nextAt)
 		w.heartbeats.recordMissed(transport.ErrNoResponders)
 		return
@@ -54,7 +53,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 		Newest: w.leader.newestKnownVersion, Worker: w.Name, Process: w.folder.Processes[0], After: w.folder.Processes[1:],
 		Clock: w.heartbeats.clockSample, Leaving: leaving, Problem: w.identity.problemDigest, OwnSizes: w.identity.reportsOwnDatasetSizes,
 		From: w.heartbeats.nextClientID, Step: w.fastestStepNanos(),
-		Rules: ledger.NewestRules, LacksFinalModel: w.lacksFinalModel(), Group: w.describeGroupMember(),
+		Release: build.Number, LacksFinalModel: w.lacksFinalModel(), Group: w.describeGroupMember(),
 		IsNew: !w.heartbeats.hasClientStates, IsDraining: w.drain.isActive(), DiskError: w.pool.disk.readError(),
 	}
 	if w.joinedAt.IsZero() {
@@ -72,7 +71,7 @@ func (w *worker[T]) buildHeartbeat(leaving bool) protocol.Hello {
 		if c.hasLeft && !leaving {
 			continue
 		}
-		if w.leader.heartbeat.Parts && len(hello.Clients) == protocol.MaxClients {
+		if len(hello.Clients) == protocol.MaxClients {
 			hello.Until = c.id
 			break
 		}
@@ -132,6 +131,8 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		w.heartbeats.lists.Reset()
 		w.heartbeats.expedite()
 		return nil
+	case g.answer.Release != build.Number:
+		return w.checkRelease(&g.answer.Beat)
 	case g.answer.Refused != "" && w.identity.retriesAfter(&g.answer):
 		w.heartbeats.expedite()
 		return nil
@@ -143,7 +144,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 		w.heartbeats.backOff()
 		return nil
 	}
-	if err := w.checkRules(g.answer.Rules); err != nil {
+	if err := w.checkRules(g.answer.RunRules); err != nil {
 		return err
 	}
 	w.heartbeats.backoff.reset()
@@ -156,7 +157,7 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	w.leader.term, w.leader.maxUngrantedBytes = g.answer.Term, g.answer.MaxUngrantedBytes
 	if w.joinedAt.IsZero() {
 		w.joinedAt = time.Now()
-		if err := w.folder.recordRun(w.Dir, g.answer.Run, g.answer.Rules, w.identity.configYAML); err != nil {
+		if err := w.folder.recordRun(w.Dir, g.answer.Run, g.answer.RunRules, w.identity.configYAML); err != nil {
 			return err
 		}
 		w.Log.Info("joined the run", zap.String("leader", w.leader.heartbeat.Node), zap.Uint64("version", w.leader.heartbeat.Version),

@@ -3,10 +3,8 @@ package worker
 import (
 	"crypto/sha256"
 	"fmt"
-	"strings"
 
 	"weir/config"
-	"weir/ledger"
 	"weir/problem"
 	"weir/problem/program"
 	"weir/protocol"
@@ -30,17 +28,6 @@ func newRunIdentity(cfg *Config, d *problem.Description) runIdentity {
 	}
 }
 
-// adoptLegacyDigest switches to the problem digest of a leader of the first release, which refuses
-// the worker's digest although the problem is the same. It reports whether the digest changed.
-func (r *runIdentity) adoptLegacyDigest(s *protocol.Sync) bool {
-	if s.Problem == nil || !strings.HasPrefix(r.description.Digest(), s.Problem.Digest()) {
-		return false
-	}
-	before := r.problemDigest
-	r.problemDigest = s.Problem.FirstDigest()
-	return r.problemDigest != before
-}
-
 // adoptTimeline lets a script take part that has resumed from its own checkpoint: it begins later than the run, and ends
 // with it. Before the first version, such a checkpoint is another run's. It reports whether the digest changed.
 func (r *runIdentity) adoptTimeline(s *protocol.Sync) bool {
@@ -57,7 +44,7 @@ func (r *runIdentity) adoptTimeline(s *protocol.Sync) bool {
 
 // retriesAfter reports whether the worker has changed its account in a way that may end a refusal.
 func (r *runIdentity) retriesAfter(refusal *protocol.Sync) bool {
-	return r.adoptLegacyDigest(refusal) || r.declareOwnDatasetSizes(refusal) || r.adoptTimeline(refusal)
+	return r.declareOwnDatasetSizes(refusal) || r.adoptTimeline(refusal)
 }
 
 // declareOwnDatasetSizes lets a trainer with its own data take part. Such a trainer knows only the
@@ -66,7 +53,7 @@ func (r *runIdentity) retriesAfter(refusal *protocol.Sync) bool {
 func (r *runIdentity) declareOwnDatasetSizes(s *protocol.Sync) bool {
 	own := *r.description
 	_, isProgram := r.cfg.Run.Problem.Config.(program.Config)
-	if s.Problem == nil || r.reportsOwnDatasetSizes || !isProgram || own.Unweighted || s.Problem.Unweighted || s.RunRules == nil {
+	if s.Problem == nil || r.reportsOwnDatasetSizes || !isProgram || own.Unweighted || s.Problem.Unweighted {
 		return false
 	}
 	if own.Samples = s.Problem.Samples; own.Digest() != s.Problem.Digest() {
@@ -103,8 +90,7 @@ func (r *runIdentity) explainRefusal(s *protocol.Sync) string {
 
 // hashRunDefinition returns mask.Context.Run. A worker takes defaults, the semantics version and a
 // table's schema from the leader. The digest covers these too: a leader that gave the other members
-// a learning rate of 0 would otherwise read one member's update from the sum. A worker of 0.4.0 is told
-// its own semantics version in a later run, so later versions are covered by mask.Context.Orders.
+// a learning rate of 0 would otherwise read one member's update from the sum.
 func (r *runIdentity) hashRunDefinition(bundle string) [sha256.Size]byte {
-	return sha256.Sum256(fmt.Appendln(nil, bundle, r.configDigest, r.problemDigest, min(r.cfg.Run.Rules(), ledger.RulesV5)))
+	return sha256.Sum256(fmt.Appendln(nil, bundle, r.configDigest, r.problemDigest, r.cfg.Run.Rules()))
 }

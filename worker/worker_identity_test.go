@@ -7,7 +7,6 @@ import (
 	"go.uber.org/zap"
 
 	"weir/config"
-	"weir/ledger"
 	"weir/problem"
 	"weir/problem/program"
 	"weir/protocol"
@@ -19,7 +18,6 @@ func TestRunIdentityDeclaresOwnDatasetSizes(t *testing.T) {
 	r := newRunIdentity(cfg, &problem.Description{Dim: 2, Samples: []int{1, 1, 1}})
 	before := r.hashRunDefinition("bundle")
 	refusal := &protocol.Sync{Refused: "no", Problem: &problem.Description{Dim: 3, Samples: []int{5, 1, 1}}}
-	refusal.RunRules = new(ledger.Rules)
 	if r.declareOwnDatasetSizes(refusal) || !strings.HasPrefix(r.explainRefusal(refusal), "no: ") {
 		t.Errorf("another model size is accepted, or not explained: %s", r.explainRefusal(refusal))
 	}

@@ -18,7 +18,7 @@ import (
 
 // Three rounds can fail within milliseconds, so an error of two seconds would exclude every client. A
 // worker therefore repeats the round that would exclude a client or end the run, before it reports the failure.
-// The log of a lasting error is thus that of a simulation, and leaders of all releases understand it.
+// The log of a lasting error is thus that of a simulation.
 
 // allowsRetries reports whether the run's config lets a failed request to its trainer be repeated.
 func allowsRetries(run *config.Config) bool {

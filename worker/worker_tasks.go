@@ -287,7 +287,6 @@ func (a *taskJob[T]) downloadVersion(ctx context.Context, x []T) error {
 	reader, leader, version := a.reader, a.leaderHeartbeatAtStart, a.result.Task.Evaluate-1
 	from := downloadSource{
 		conn: a.cfg.Conn, subject: a.subjects.FetchFrom(leader.Node), part: protocol.Part{Whole: true, Version: version},
-		hasPieces: leader.Parts, // release 0.2.0 introduced both
 	}
 	decoder := reader.newDecoder(x, nil, protocol.Offer{Whole: true, Version: version})
 	return new(downloadLink).downloadBytes(ctx, from, reader.fullModelBytes, decoder) // an upper bound: a model with zeros is smaller

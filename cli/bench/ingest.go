@@ -21,6 +21,7 @@ import (
 	"weir/compress"
 	"weir/config"
 	"weir/coordinator"
+	"weir/internal/build"
 	"weir/internal/supervise"
 	"weir/internal/words"
 	"weir/ledger"
@@ -364,7 +365,7 @@ func (l *loadGenerator) describeProblem(ctx context.Context) error {
 }
 
 func (l *loadGenerator) sendHeartbeat(ctx context.Context) error {
-	h := protocol.Hello{Worker: "worker-1", Process: ingestProcessName, Config: l.configDigest, Rules: ledger.NewestRules}
+	h := protocol.Hello{Worker: "worker-1", Process: ingestProcessName, Config: l.configDigest, Release: build.Number}
 	for i := range l.clients {
 		h.Clients = append(h.Clients, protocol.Member{Client: uint32(i), Samples: 1, Cycle: int64(10 * time.Millisecond)})
 	}

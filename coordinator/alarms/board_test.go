@@ -141,7 +141,8 @@ func TestHungClientByItsOwnRounds(t *testing.T) {
 		t.Errorf("named too early: %v", all)
 	}
 	a.CheckOpenRound(OpenRound{Client: 3, Worker: "w", Works: true, Waiting: 4}, now+50*time.Minute)
-	a.CheckOpenRound(OpenRound{Client: 3, Worker: "w", Works: true, Waiting: 4}, now+time.Hour)
+	training := protocol.Delays{TrainingSeconds: 3600}
+	a.CheckOpenRound(OpenRound{Client: 3, Worker: "w", Works: true, Waiting: 4, Delays: training}, now+time.Hour)
 	all := a.List()
 	if len(all) != 1 || !strings.HasPrefix(all[0].Text, "client 3 on w has been training for 1h0m0s, usually ") ||
 		!strings.HasSuffix(all[0].Text, "; 4 other clients are waiting for it: check the machine of w") ||

@@ -153,20 +153,17 @@ type OpenRound struct {
 	// IsAdvancing is that of the phase of a prepared script. The round is then not overdue, however long it has been open.
 	IsAdvancing bool
 
-	DiskError string           // why the worker cannot write its clients' states, or ""
-	Delays    *protocol.Delays // nil for a worker of a release that reports none
+	DiskError string // why the worker cannot write its clients' states, or ""
+	Delays    protocol.Delays
 }
 
 // explainDelay returns the evidence doing and next of an overdue round. The round's time may have passed in an
 // outage, so a cause needs the worker's own measurement of at least half of it.
 func (o *OpenRound) explainDelay(elapsed time.Duration, cfg *config.Config) (doing, next string) {
-	training, download := elapsed, elapsed
-	if d := o.Delays; d != nil {
-		training, download = time.Duration(d.TrainingSeconds)*time.Second, time.Duration(d.DownloadSeconds)*time.Second
-	}
+	training, download := time.Duration(o.Delays.TrainingSeconds)*time.Second, time.Duration(o.Delays.DownloadSeconds)*time.Second
 	trainer, hasTrainer := cfg.Problem.Config.(program.Config)
 	// A round that has not begun waits for the trainer too, if that still hangs in a cancelled round.
-	isTraining := (o.Works || o.Delays != nil) && training >= elapsed/2
+	isTraining := training >= elapsed/2
 	switch {
 	case !o.Works && download >= elapsed/2:
 		return "download", "link"
@@ -176,13 +173,11 @@ func (o *OpenRound) explainDelay(elapsed time.Duration, cfg *config.Config) (doi
 		return "training", "trainer"
 	case isTraining:
 		return "training", "machine"
-	case o.isRetried():
+	case o.Delays.IsRetrying:
 		return "retrying", "log"
 	}
 	return "unknown", "both"
 }
-
-func (o *OpenRound) isRetried() bool { return o.Delays != nil && o.Delays.IsRetrying }
 
 // ClearHungAlarm clears the alarms about a client's open round.
 func (a *Board) ClearHungAlarm(id uint32) {
@@ -225,7 +220,7 @@ func (a *Board) CheckOpenRound(o OpenRound, now time.Duration) {
 	default:
 		evidence["baseline"], evidence["usual"] = "others", formatSeconds(a.longestRound.Seconds())
 	}
-	if o.Waiting > 0 && now-a.lastCommitTime >= limit && !o.isRetried() { // the run is stalled; retries end by themselves
+	if o.Waiting > 0 && now-a.lastCommitTime >= limit && !o.Delays.IsRetrying { // the run is stalled; retries end by themselves
 		evidence["waiting"], evidence["others"] = "several", o.Waiting
 		if o.Waiting == 1 {
 			evidence["waiting"] = "one"

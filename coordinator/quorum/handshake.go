@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"weir/internal/build"
 	"weir/internal/json"
 )
 
@@ -34,6 +35,8 @@ type peerIdentity struct {
 	Folder string `json:"folder"`
 	HTTP   string `json:"http,omitempty"`  // address of the node's HTTP server
 	Build  string `json:"build,omitempty"` // the node's build of weir
+
+	Release string `json:"release,omitempty"` // the node's build.Number, if its peers must have the same
 }
 
 // handshakeRequest is the first message from the node that opens a connection.
@@ -80,6 +83,9 @@ type nodeState struct {
 
 // mismatchReason returns why this node must not talk to the other node, or "" if it may.
 func (w *peerIdentity) mismatchReason(other *peerIdentity, founders map[string]string) string {
+	if err := build.CheckRelease(other.Node, other.Release); err != nil && w.Release != "" {
+		return err.Error()
+	}
 	switch folder, founder := founders[other.Node]; {
 	case other.Format != w.Format:
 		return fmt.Sprintf("%s runs another version of weir with an incompatible handshake (format %d, expected %d): run one version on all nodes",

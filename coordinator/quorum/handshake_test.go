@@ -13,12 +13,14 @@ import (
 // Who calls a node is refused unless it is of the same run and means the server that the node is.
 func TestGreetings(t *testing.T) {
 	here := peerIdentity{Format: baseHandshakeFormat, Name: "r", Run: "1a", Node: "node-2", Server: "node-2~0b", Folder: "0b"}
+	here.Release = build.Number
 	founders := map[string]string{"node-1": "0c"}
 	caller := func(change func(c *handshakeRequest)) handshakeRequest {
 		c := handshakeRequest{
 			peerIdentity: peerIdentity{Format: baseHandshakeFormat, Name: "r", Run: "1a", Node: "node-1", Server: "node-1", Folder: "0c"},
 			To:           "node-2~0b",
 		}
+		c.Release = build.Number
 		change(&c)
 		return c
 	}
@@ -30,6 +32,8 @@ func TestGreetings(t *testing.T) {
 		"one without the run's log":    {func(c *handshakeRequest) { c.Run = "" }, ""},
 		"one with a new folder":        {func(c *handshakeRequest) { c.Server, c.Folder = "node-1~0d", "0d" }, ""},
 		"a question to the node":       {func(c *handshakeRequest) { c.To, c.Ask = "node-2", true }, ""},
+		"another release":              {func(c *handshakeRequest) { c.Release = "9.9.9" }, "node-1 is weir 9.9.9, and cannot work with"},
+		"an earlier release":           {func(c *handshakeRequest) { c.Release = "" }, "node-1 is an earlier release of weir"},
 		"another version":              {func(c *handshakeRequest) { c.Format++ }, "another version of weir"},
 		"another run":                  {func(c *handshakeRequest) { c.Name = "s" }, `belongs to the run "s"`},
 		"another run of the same name": {func(c *handshakeRequest) { c.Run = "2a" }, "belongs to another run"},

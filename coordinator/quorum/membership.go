@@ -111,11 +111,15 @@ func (m *membership) close() {
 
 // identityLocked returns the identity that this node sends in handshakes. The caller holds m.mu.
 func (m *membership) identityLocked() peerIdentity {
-	return peerIdentity{
+	own := peerIdentity{
 		Format: baseHandshakeFormat + int(m.self.Format-firstLogFormat), Name: m.cfg.Run, Run: m.self.Run,
 		Node: m.self.Node, Server: m.self.Server, Folder: m.self.Folder,
 		HTTP: m.memberAtAddress(raft.ServerAddress(m.cfg.Node)).HTTP, Build: build.Version(),
 	}
+	if m.cfg.RefusesOtherReleases {
+		own.Release = build.Number
+	}
+	return own
 }
 
 // newHandshake returns a handshake request addressed to a node name or a server ID.
@@ -316,7 +320,7 @@ func (m *membership) recordReply(node string, r *handshakeReply) {
 		t.rtt += (r.rtt - t.rtt) / 8
 	}
 	if r.Build != t.build && r.Build != build.Version() {
-		m.log.Warn("another node runs a different build of weir; this is expected during a rolling upgrade", zap.String("other", node),
+		m.log.Warn("another node runs a different build of weir", zap.String("other", node),
 			zap.String("its build", r.Build), zap.String("own build", build.Version()))
 	}
 	t.lastReplyTime, t.httpAddr, t.build = time.Now(), r.HTTP, r.Build

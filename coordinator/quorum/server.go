@@ -40,6 +40,9 @@ type Config struct {
 	Log      *zap.Logger
 	// Formats are the log formats that the caller's state machine reads. A new log has the newest.
 	Formats raftlog.Formats
+	// RefusesOtherReleases is set by a state machine whose nodes must all run one release. The servers of a
+	// service need not, since each of their runs keeps one build.
+	RefusesOtherReleases bool
 	// ErrSnapshotFormat is the error that the state machine wraps for a snapshot of another format.
 	ErrSnapshotFormat error
 	// Fail shuts down the node. It is called, possibly more than once, after a fatal error.

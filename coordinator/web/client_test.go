@@ -1,7 +1,6 @@
 package web
 
 import (
-	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -11,14 +10,9 @@ import (
 	"weir/internal/suite"
 )
 
-// startFakeNode starts a node that answers with a status, or with a text if there is none.
-func startFakeNode(t *testing.T, s *Status, otherwise string) string {
+// startFakeNode starts a node that answers with a status.
+func startFakeNode(t *testing.T, s *Status) string {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if s == nil {
-			w.WriteHeader(http.StatusServiceUnavailable)
-			io.WriteString(w, otherwise) //nolint:errcheck // the test sees it
-			return
-		}
 		text, err := json.Marshal(s)
 		if err != nil {
 			t.Error(err)
@@ -48,7 +42,8 @@ func TestNewestStatus(t *testing.T) {
 		{ID: "node-4", Role: RoleGone},
 		{ID: "node-5", Role: RoleGone},
 	}}
-	starting := startFakeNode(t, nil, "node-3 is starting: it reads its log") // as 0.2.0 does
+	starting := httptest.NewServer((&Config{Node: "node-3"}).handler(unstartedNode{}))
+	defer starting.Close()
 	reworded := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		response := httptest.NewRecorder()
 		(&Config{Node: "node-5"}).handler(unstartedNode{}).ServeHTTP(response, r)
@@ -56,7 +51,7 @@ func TestNewestStatus(t *testing.T) {
 		http.Error(w, "other words", response.Code)
 	}))
 	defer reworded.Close()
-	urls := []string{startFakeNode(t, &cut, ""), "http://127.0.0.1:1", starting, startFakeNode(t, &healthy, ""), reworded.URL}
+	urls := []string{startFakeNode(t, &cut), "http://127.0.0.1:1", starting.URL, startFakeNode(t, &healthy), reworded.URL}
 	a := NewStatusClient(urls, "", nil)
 	defer a.Close()
 	a.client.Timeout = suite.HangTimeout

@@ -97,7 +97,7 @@ func (c *Config) handler(n Node) http.Handler {
 			select {
 			case <-n.Started():
 			case <-time.After(startupWaitTimeout):
-				w.Header().Set(nodeStartingHTTPHeader, c.Node) // clients of 0.2.0 read the beginning of the text instead
+				w.Header().Set(nodeStartingHTTPHeader, c.Node)
 				writeText(w, http.StatusServiceUnavailable, c.Node+" is starting: it "+n.StartupStep())
 				return
 			}

@@ -189,8 +189,7 @@ func getJSON(ctx context.Context, client *http.Client, url, token string, into a
 	if response.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(body, 200)) //nolint:errcheck // a partial error text is still useful
 		message := fmt.Sprintf("%s: %s: %s", url, response.Status, text)
-		starting := cmp.Or(response.Header.Get(nodeStartingHTTPHeader), findStartingNodeOfRelease020(string(text)))
-		return &httpError{response.StatusCode, starting, message}
+		return &httpError{response.StatusCode, response.Header.Get(nodeStartingHTTPHeader), message}
 	}
 	text, err := io.ReadAll(body)
 	if err != nil {

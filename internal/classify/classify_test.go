@@ -115,9 +115,6 @@ func TestMacroAveragesCountEveryClassThatOccursOrIsPredicted(t *testing.T) {
 			t.Errorf("%s is %v, want %v", name, got, want)
 		}
 	}
-	if c.SkipsUndefined = true; math.Abs(maps.Collect(c.Metrics())["test_precision"]-(1+4./6)/3) > 1e-12 {
-		t.Error("a run of release 0.4.0 has another precision")
-	}
 }
 
 func TestFirstClassAsPositiveEqualsSwappedLabels(t *testing.T) {

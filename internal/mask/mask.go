@@ -85,7 +85,6 @@ func NewPending[T Float](c Context, signer *Signer, size uint64, update []T) (*P
 		return nil, err
 	}
 	o := Offer{Size: size, Key: key.PublicKey().Bytes(), Credential: signer.Credential}
-	o.Key[publicKeyBytes-1] |= bindsOrdersBit
 	o.Signature = ed25519.Sign(signer.Key, c.hashOffer(index, &o))
 	return &Pending[T]{Offer: o, context: c, index: index, update: update, key: key}, nil
 }
@@ -109,11 +108,7 @@ func (p *Pending[T]) Mask(offers []Offer, identify Identify) (*Stream[T], error)
 		if i == p.index {
 			continue
 		}
-		var orders []uint64
-		if offers[i].bindsOrders() && p.Offer.bindsOrders() {
-			orders = p.context.Orders[:]
-		}
-		keystream, err := deriveKeystream(key, offers[i].Key, &list, min(i, p.index), max(i, p.index), orders...)
+		keystream, err := deriveKeystream(key, offers[i].Key, &list, min(i, p.index), max(i, p.index), p.context.Orders[:]...)
 		if err != nil {
 			return nil, newRefusal("the key of %s is invalid", p.context.Members[i])
 		}

@@ -251,14 +251,11 @@ func TestMasksCancelOnlyUnderEqualOrders(t *testing.T) {
 	const dim = 20_000
 	for name, c := range map[string]struct {
 		orders       [4][2]uint64
-		oldMember    int // the member of release 0.4.0, or -1
 		wantsUniform bool
 	}{
-		"equal orders":                     {[4][2]uint64{{7, 6}, {7, 6}, {7, 6}, {7, 6}}, -1, false},
-		"another version":                  {[4][2]uint64{{0, 6}, {7, 6}, {7, 6}, {7, 6}}, -1, true},
-		"other rules":                      {[4][2]uint64{{7, 6}, {7, 6}, {7, 5}, {7, 6}}, -1, true},
-		"an old member":                    {[4][2]uint64{{7, 6}, {}, {7, 6}, {7, 6}}, 1, false},
-		"another version by an old member": {[4][2]uint64{{0, 6}, {}, {7, 6}, {7, 6}}, 1, true},
+		"equal orders":    {[4][2]uint64{{7, 6}, {7, 6}, {7, 6}, {7, 6}}, false},
+		"another version": {[4][2]uint64{{0, 6}, {7, 6}, {7, 6}, {7, 6}}, true},
+		"other rules":     {[4][2]uint64{{7, 6}, {7, 6}, {7, 5}, {7, 6}}, true},
 	} {
 		g := newTestGroup(4)
 		var all []*Pending[float32]
@@ -266,10 +263,6 @@ func TestMasksCancelOnlyUnderEqualOrders(t *testing.T) {
 		for i, s := range g.signers {
 			g.context.Orders = c.orders[i]
 			p := mustOffer(t, g.context, s, 1, make([]float32, dim))
-			if i == c.oldMember {
-				p.Offer.Key = p.key.PublicKey().Bytes()
-				p.Offer.Signature = ed25519.Sign(s.Key, g.context.hashOffer(i, &p.Offer))
-			}
 			all, offers = append(all, p), append(offers, p.Offer)
 		}
 		sum := make([]uint64, dim)
@@ -287,15 +280,6 @@ func TestMasksCancelOnlyUnderEqualOrders(t *testing.T) {
 		} else if slices.Max(sum) != 0 {
 			t.Errorf("%s: the masks do not cancel", name)
 		}
-	}
-}
-
-func TestALeaderCannotMakeAMemberLookOld(t *testing.T) {
-	all, offers := newTestGroup(3).offerAll(t, testSizes, drawUpdates(3, 1, 1))
-	offers[1].Key = slices.Clone(offers[1].Key)
-	offers[1].Key[publicKeyBytes-1] &^= bindsOrdersBit
-	if _, err := all[0].Mask(offers, identifyByName); !errors.Is(err, ErrRefused) {
-		t.Errorf("got %v", err)
 	}
 }
 

@@ -39,18 +39,10 @@ type Context struct {
 	Members []string // the identities of the pinned members, in the same order at each of them
 
 	// Orders holds what else the leader has told the member, and its training depends on: the number
-	// of the base version, which sets a scheduled learning rate, and the semantics version. Members of
-	// release 0.4.0 do not sign these. So they enter the mask of each pair of later members, whose
-	// masks then cancel only if both had the same orders.
+	// of the base version, which sets a scheduled learning rate, and the semantics version. They enter
+	// the mask of each pair of members, whose masks then cancel only if both had the same orders.
 	Orders [2]uint64
 }
-
-// bindsOrdersBit is set in the last byte of the key of a member that knows Context.Orders. X25519
-// ignores this bit (RFC 7748, section 5), and every release signs it. So a leader can neither clear it
-// nor, as it could with a new field, pretend that the other members are old.
-const bindsOrdersBit = 0x80
-
-func (o *Offer) bindsOrders() bool { return o.Key[publicKeyBytes-1]&bindsOrdersBit != 0 }
 
 // Offer announces that a member has a final update, and the one-time key that will mask it.
 type Offer struct {

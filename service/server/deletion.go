@@ -18,15 +18,6 @@ func (s *server) handleDeleteRun(c *apiCall) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.mu.Lock()
-	err = errNotLeader
-	if s.liveness != nil {
-		err = s.state.CheckServersCanDelete(s.liveness)
-	}
-	s.mu.Unlock()
-	if err != nil {
-		return nil, err
-	}
 	return nil, s.propose(service.Command{Kind: service.CmdDelete, Run: service.Run{Number: r.Number}})
 }
 

@@ -81,7 +81,6 @@ func (s *server) hostRuns(ctx context.Context) (err error) {
 func (h *runHost) reconcile(ctx context.Context, v *service.View) service.Report {
 	report := service.Report{
 		Runs: h.Runs, Learns: !h.quorum.Status().Votes, Builds: h.supervisor.Builds, Answers: map[uint64]service.Answer{},
-		Deletes: true,
 	}
 	// After a lost folder, a report of the previous process may have marked this server as active before it votes.
 	if me, _ := v.Server(h.self.Name); me.Works && !report.Learns {

@@ -44,7 +44,7 @@ class Connection:
         self._cancel_flags: list[Any] = []
         self._step_counts: list[Any] = []
         self._takes_notices = False
-        loaded = [name for name in ("numpy", "torch", "jax") if name in sys.modules]
+        loaded = [name for name in ("weir", "numpy", "torch", "jax") if name in sys.modules]
         self._send(
             op="hello",
             protocol=1,
