@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cenkalti/backoff/v7"
 	"go.uber.org/zap"
 
 	"weir/coordinator/quorum"
@@ -88,17 +89,17 @@ func (c *modelCopier) checkMissingLocked() (none finding.Finding) {
 // runLoop copies models whenever some are missing, until ctx is done.
 func (c *modelCopier) runLoop(ctx context.Context) {
 	var retry <-chan time.Time
-	for delay := time.Second; ; {
+	delays := backoff.ExponentialBackOff{InitialInterval: time.Second, Multiplier: 2, MaxInterval: maxCopyRetryDelay}
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.requests:
-			delay = time.Second
+			delays.Reset()
 		case <-retry:
-			delay = min(2*delay, maxCopyRetryDelay)
 		}
 		if retry = nil; !c.copyMissing(ctx) {
-			retry = time.After(delay)
+			retry = time.After(delays.NextBackOff())
 		}
 	}
 }

@@ -107,7 +107,7 @@ func PublishInterim(dir string) error {
 	from, partial := filepath.Join(interim, modelFile), filepath.Join(dir, "."+modelFile)
 	err := os.RemoveAll(partial)
 	if err == nil && os.Link(from, partial) != nil { // the file system has no hard links
-		err = copyFile(from, partial)
+		err = atomicfile.Copy(from, partial, 0o777)
 	}
 	if err == nil {
 		// Renaming onto a link to the same file leaves both.

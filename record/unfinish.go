@@ -2,7 +2,6 @@ package record
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,7 +17,8 @@ func Unfinish(dir string, records []string) error {
 	appendedFiles := append(slices.Clone(tableFiles), SavedModel{IsBest: true}.Path(""))
 	for _, to := range records {
 		for _, name := range append([]string{ConfigFile}, appendedFiles...) {
-			if err := copyFile(filepath.Join(dir, name), filepath.Join(to, name)); err != nil {
+			err := atomicfile.Copy(filepath.Join(dir, name), filepath.Join(to, name), 0o777)
+			if err != nil && !errors.Is(err, fs.ErrNotExist) { // a run need not have every file
 				return err
 			}
 		}
@@ -35,28 +35,10 @@ func linkModels(from, to string) error {
 	for _, name := range names {
 		source, target := filepath.Join(from, name), filepath.Join(to, name)
 		if err = errors.Join(err, os.MkdirAll(filepath.Dir(target), 0o777)); os.Link(source, target) != nil {
-			err = errors.Join(err, copyFile(source, target))
+			err = errors.Join(err, atomicfile.Copy(source, target, 0o777))
 		}
 	}
 	return err
-}
-
-// copyFile copies a file atomically. A missing source is not an error.
-func copyFile(from, to string) error {
-	in, err := os.Open(from)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	defer in.Close()
-	if err := os.MkdirAll(filepath.Dir(to), 0o777); err != nil {
-		return err
-	}
-	return atomicfile.Write(to, func(out io.Writer) error {
-		_, err := io.Copy(out, in)
-		return err
-	})
 }
 
 // removeFiles removes the named files in order, skipping those that do not exist.

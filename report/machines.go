@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/dustin/go-humanize"
+
 	"weir/internal/finding"
 	"weir/record"
 	"weir/report/causes"
@@ -94,11 +96,8 @@ func FormatRate(bitsPerSecond float64) string {
 	if bitsPerSecond == 0 {
 		return missingValueText
 	}
-	units := []string{"bit/s", "kbit/s", "Mbit/s", "Gbit/s"}
-	for ; bitsPerSecond >= 1000 && len(units) > 1; units = units[1:] {
-		bitsPerSecond /= 1000
-	}
-	return chart.Number(bitsPerSecond) + " " + units[0]
+	value, prefix := humanize.ComputeSI(bitsPerSecond)
+	return chart.Number(value) + " " + prefix + "bit/s"
 }
 
 // WorkerTable returns a header and a row for each worker, those that the run waited for longest

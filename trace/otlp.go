@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
-	"math"
 	"net/http"
 	"net/url"
 	"os"
@@ -17,50 +16,18 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"github.com/cenkalti/backoff/v7"
+	collectorpb "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
+	commonpb "go.opentelemetry.io/proto/slim/otlp/common/v1"
+	resourcepb "go.opentelemetry.io/proto/slim/otlp/resource/v1"
+	tracepb "go.opentelemetry.io/proto/slim/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
 
 	"weir/record"
 )
 
-// Protobuf field numbers from opentelemetry-proto: collector/trace/v1/trace_service.proto and
-// trace/v1/trace.proto.
 const (
-	fieldRequestResourceSpans = 1 // ExportTraceServiceRequest.resource_spans
-
-	fieldResource          = 1
-	fieldScopeSpans        = 2
-	fieldResourceAttribute = 1
-	fieldScopeSpan         = 2
-
-	fieldSpanTraceID   = 1
-	fieldSpanID        = 2
-	fieldSpanParentID  = 4
-	fieldSpanName      = 5
-	fieldSpanKind      = 6
-	fieldSpanStartTime = 7
-	fieldSpanEndTime   = 8
-	fieldSpanAttribute = 9
-	fieldSpanLink      = 13
-	fieldSpanStatus    = 15
-
-	fieldStatusMessage = 2
-	fieldStatusCode    = 3
-
-	fieldAttributeKey   = 1
-	fieldAttributeValue = 2
-
-	fieldStringValue = 1
-	fieldIntValue    = 3
-	fieldDoubleValue = 4
-
-	fieldPartialSuccess = 1
-	fieldRejectedSpans  = 1
-	fieldErrorMessage   = 2
-)
-
-const (
-	spanKindInternal = 1 // SPAN_KIND_INTERNAL
-	statusCodeError  = 2 // STATUS_CODE_ERROR
+	traceIDBytes, spanIDBytes = 16, 8
 
 	batchSizeBytes   = 1 << 20          // a batch of spans is sent once it reaches this size
 	maxResponseBytes = 1 << 16          // the rest of a longer response is ignored
@@ -75,9 +42,9 @@ type spanExporter struct {
 	startTime         time.Time
 	summary           *record.Summary
 	versionStartTimes map[uint64]int64 // start of the earliest round of each version, in nanoseconds
-	batch             []byte           // encoded spans that have not been sent yet
+	batch             []*tracepb.Span  // the spans that have not been sent yet
+	batchBytes        int              // the encoded size of batch
 	sentSpans         int              // number of spans sent successfully
-	pendingSpans      int              // number of spans in batch
 	err               error            // the first error; nothing is sent after it
 }
 
@@ -142,28 +109,23 @@ func (s *spanExporter) addRound(r roundRow) {
 	case r.Verdict != "admitted":
 		errorMessage = r.Verdict + ": " + r.Reason
 	}
-	s.addSpan(trace, parent, id, fmt.Sprintf("round of client %d", r.Client), at[0], at[3], func(b []byte) []byte {
-		b = appendAttribute(b, "weir.client", r.Client)
-		if worker := s.summary.WorkerName(r.Worker); worker != "" {
-			b = appendBytes(b, fieldSpanAttribute, encodeKeyValue("weir.worker", worker))
-		}
-		b = appendAttribute(b, "weir.round", int(r.Seq))
-		b = appendAttribute(b, "weir.staleness", r.Staleness)
-		b = appendAttribute(b, "weir.weight", r.Weight)
-		b = appendAttribute(b, "weir.loss", r.Loss)
-		if isFinite(r.BytesUp) {
-			b = appendAttribute(b, "weir.bytes_up", int(r.BytesUp))
-		}
-		b = appendAttribute(b, "weir.bytes_down", r.BytesDown)
-		b = appendBytes(b, fieldSpanLink, s.appendIDs(nil, versionSpanKey(r.Base), versionSpanKey(r.Base)))
-		if errorMessage != "" {
-			status := appendVarintField(appendBytes(nil, fieldStatusMessage, errorMessage), fieldStatusCode, statusCodeError)
-			b = appendBytes(b, fieldSpanStatus, status)
-		}
-		return b
-	})
+	span := s.newSpan(trace, parent, id, fmt.Sprintf("round of client %d", r.Client), at[0], at[3])
+	span.Attributes = slices.Concat(
+		newAttribute("weir.client", r.Client), newAttribute("weir.worker", s.summary.WorkerName(r.Worker)),
+		newAttribute("weir.round", int(r.Seq)), newAttribute("weir.staleness", r.Staleness), newAttribute("weir.weight", r.Weight),
+		newAttribute("weir.loss", r.Loss), newAttribute("weir.bytes_down", r.BytesDown),
+	)
+	if isFinite(r.BytesUp) {
+		span.Attributes = append(span.Attributes, newAttribute("weir.bytes_up", int(r.BytesUp))...)
+	}
+	base := s.hashID(versionSpanKey(r.Base))
+	span.Links = []*tracepb.Span_Link{{TraceId: base[:traceIDBytes], SpanId: base[:spanIDBytes]}}
+	if errorMessage != "" {
+		span.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR, Message: toValidUTF8(errorMessage)}
+	}
+	s.addSpan(span)
 	for i, phase := range phaseNames {
-		s.addSpan(trace, id, id+phase, phase, r.findPhaseStart(at, i), at[i+1], nil)
+		s.addSpan(s.newSpan(trace, id, id+phase, phase, r.findPhaseStart(at, i), at[i+1]))
 	}
 }
 
@@ -175,44 +137,36 @@ func (s *spanExporter) addVersion(v record.VersionRow) {
 		from = min(from, first)
 	}
 	id := versionSpanKey(v.Version)
-	s.addSpan(id, "", id, id, from, at, func(b []byte) []byte {
-		b = appendAttribute(b, "weir.updates", v.Updates)
-		for _, m := range v.Metrics {
-			b = appendAttribute(b, "weir."+m.Name, m.Value)
-		}
-		return b
-	})
+	span := s.newSpan(id, "", id, id, from, at)
+	span.Attributes = newAttribute("weir.updates", v.Updates)
+	for _, m := range v.Metrics {
+		span.Attributes = append(span.Attributes, newAttribute("weir."+m.Name, m.Value)...)
+	}
+	s.addSpan(span)
 }
 
 func versionSpanKey(v uint64) string { return fmt.Sprintf("version %d", v) }
 
-// addSpan adds a span to the batch. trace, parent and id are names that are unique within the run;
-// parent is empty for a root span. appendExtra, if not nil, appends further fields.
-func (s *spanExporter) addSpan(trace, parent, id, name string, from, until int64, appendExtra func([]byte) []byte) {
-	if s.err != nil {
-		return
+// newSpan returns a span without attributes. trace, parent and id are names that are unique within the
+// run; parent is empty for a root span.
+func (s *spanExporter) newSpan(trace, parent, id, name string, from, until int64) *tracepb.Span {
+	start := s.startTime.UnixNano()
+	span := &tracepb.Span{
+		TraceId: s.hashID(trace)[:traceIDBytes], SpanId: s.hashID(id)[:spanIDBytes], Name: name, Kind: tracepb.Span_SPAN_KIND_INTERNAL,
+		StartTimeUnixNano: uint64(start + from), EndTimeUnixNano: uint64(start + until),
 	}
-	b := s.appendIDs(nil, trace, id)
 	if parent != "" {
-		b = appendBytes(b, fieldSpanParentID, s.hashID(parent)[:8])
+		span.ParentSpanId = s.hashID(parent)[:spanIDBytes]
 	}
-	b = appendBytes(b, fieldSpanName, name)
-	b = appendVarintField(b, fieldSpanKind, spanKindInternal)
-	b = appendFixed64Field(b, fieldSpanStartTime, uint64(s.startTime.UnixNano()+from))
-	b = appendFixed64Field(b, fieldSpanEndTime, uint64(s.startTime.UnixNano()+until))
-	if appendExtra != nil {
-		b = appendExtra(b)
-	}
-	s.batch = appendBytes(s.batch, fieldScopeSpan, b)
-	s.pendingSpans++
-	if len(s.batch) >= batchSizeBytes {
-		s.flush()
-	}
+	return span
 }
 
-// appendIDs appends the trace ID and span ID fields.
-func (s *spanExporter) appendIDs(b []byte, trace, span string) []byte {
-	return appendBytes(appendBytes(b, fieldSpanTraceID, s.hashID(trace)[:16]), fieldSpanID, s.hashID(span)[:8])
+// addSpan adds a span to the batch, and sends a full batch.
+func (s *spanExporter) addSpan(span *tracepb.Span) {
+	s.batch, s.batchBytes = append(s.batch, span), s.batchBytes+proto.Size(span)
+	if s.batchBytes >= batchSizeBytes {
+		s.flush()
+	}
 }
 
 // hashID derives a deterministic ID from the run and a name.
@@ -221,40 +175,44 @@ func (s *spanExporter) hashID(name string) []byte {
 	return h[:]
 }
 
-// appendAttribute appends a span attribute. It omits NaN and infinite values, which some viewers
-// cannot read.
-func appendAttribute[T int | float64](b []byte, key string, value T) []byte {
-	if !isFinite(float64(value)) {
-		return b
-	}
-	return appendBytes(b, fieldSpanAttribute, encodeKeyValue(key, value))
-}
-
-func encodeKeyValue[T int | float64 | string](key string, value T) []byte {
-	var v []byte
+// newAttribute returns one attribute, or none for an empty string, and for NaN and infinite values,
+// which some viewers cannot read.
+func newAttribute[T int | float64 | string](key string, value T) []*commonpb.KeyValue {
+	var v commonpb.AnyValue
 	switch x := any(value).(type) {
 	case int:
-		v = appendVarintField(v, fieldIntValue, uint64(x))
+		v.Value = &commonpb.AnyValue_IntValue{IntValue: int64(x)}
 	case float64:
-		v = appendFixed64Field(v, fieldDoubleValue, math.Float64bits(x))
+		if !isFinite(x) {
+			return nil
+		}
+		v.Value = &commonpb.AnyValue_DoubleValue{DoubleValue: x}
 	case string:
-		v = appendBytes(v, fieldStringValue, x)
+		if x == "" {
+			return nil
+		}
+		v.Value = &commonpb.AnyValue_StringValue{StringValue: toValidUTF8(x)}
 	}
-	return appendBytes(appendBytes(nil, fieldAttributeKey, key), fieldAttributeValue, v)
+	return []*commonpb.KeyValue{{Key: toValidUTF8(key), Value: &v}}
 }
+
+// toValidUTF8 repairs a text that was cut within a character, which protobuf refuses.
+func toValidUTF8(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
 
 // flush sends the pending batch of spans.
 func (s *spanExporter) flush() {
-	if s.err != nil || s.pendingSpans == 0 {
+	spans := s.batch
+	s.batch, s.batchBytes = nil, 0
+	if s.err != nil || len(spans) == 0 {
 		return
 	}
-	resource := appendBytes(nil, fieldResourceAttribute, encodeKeyValue("service.name", "weir"))
-	resource = appendBytes(resource, fieldResourceAttribute, encodeKeyValue("weir.run", s.runName))
-	resourceSpans := appendBytes(appendBytes(nil, fieldResource, resource), fieldScopeSpans, s.batch)
-	if s.err = s.postWithRetry(appendBytes(nil, fieldRequestResourceSpans, resourceSpans)); s.err == nil {
-		s.sentSpans += s.pendingSpans
+	resource := &resourcepb.Resource{Attributes: append(newAttribute("service.name", "weir"), newAttribute("weir.run", s.runName)...)}
+	s.err = s.postWithRetry(&collectorpb.ExportTraceServiceRequest{
+		ResourceSpans: []*tracepb.ResourceSpans{{Resource: resource, ScopeSpans: []*tracepb.ScopeSpans{{Spans: spans}}}},
+	})
+	if s.err == nil {
+		s.sentSpans += len(spans)
 	}
-	s.batch, s.pendingSpans = s.batch[:0], 0
 }
 
 // retryableStatuses lists the HTTP statuses with which an overloaded collector asks for a retry.
@@ -269,75 +227,53 @@ const (
 
 // postWithRetry sends a request, and retries with exponential backoff if the collector is
 // overloaded.
-func (s *spanExporter) postWithRetry(request []byte) error {
-	for attempt, backoff := 1, initialBackoff; ; attempt, backoff = attempt+1, 2*backoff {
-		status, retryAfter, err := s.postOnce(request)
-		if err == nil || attempt == maxExportAttempts || !slices.Contains(retryableStatuses, status) {
-			return err
-		}
-		select {
-		case <-s.ctx.Done():
-			return err
-		case <-time.After(min(max(backoff, retryAfter), maxBackoff)):
-		}
-	}
-}
-
-// postOnce sends a request once. retryAfter is the delay from the collector's Retry-After header.
-func (s *spanExporter) postOnce(request []byte) (status int, retryAfter time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
-	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url, bytes.NewReader(request))
+func (s *spanExporter) postWithRetry(request proto.Message) error {
+	body, err := proto.Marshal(request)
 	if err != nil {
-		return 0, 0, err
+		return err
 	}
-	r.Header.Set("Content-Type", "application/x-protobuf")
-	resp, err := http.DefaultClient.Do(r)
+	delays := &backoff.ExponentialBackOff{InitialInterval: initialBackoff, Multiplier: 2, MaxInterval: maxBackoff}
+	answer, err := backoff.Retry(s.ctx, func() ([]byte, error) { return s.postOnce(body) },
+		backoff.WithBackOff(delays), backoff.WithMaxTries(maxExportAttempts))
 	if err != nil {
-		return 0, 0, fmt.Errorf("%w: does a collector listen there for OTLP over HTTP? Its port is 4318 by default", err)
+		return backoff.LastError(err)
 	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
-	if err != nil {
-		return 0, 0, err
-	}
-	if resp.StatusCode != http.StatusOK {
-		seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After")) //nolint:errcheck // 0 if the header is absent or a date
-		return resp.StatusCode, time.Duration(seconds) * time.Second,
-			fmt.Errorf("%s: %s %s", s.url, resp.Status, strings.TrimSpace(string(text)))
-	}
-	return resp.StatusCode, 0, partialSuccessError(text)
-}
-
-// partialSuccessError returns an error if the response reports that the collector rejected some
-// spans.
-func partialSuccessError(response []byte) error {
-	message, _ := findField(response, fieldPartialSuccess)
-	reason, _ := findField(message, fieldErrorMessage)
-	if _, count := findField(message, fieldRejectedSpans); count > 0 {
-		return fmt.Errorf("the collector has rejected %d spans: %s", count, reason)
+	var response collectorpb.ExportTraceServiceResponse
+	proto.Unmarshal(answer, &response) //nolint:errcheck // the status has reported success, whatever the body is
+	if partial := response.GetPartialSuccess(); partial.GetRejectedSpans() > 0 {
+		return fmt.Errorf("the collector has rejected %d spans: %s", partial.GetRejectedSpans(), partial.GetErrorMessage())
 	}
 	return nil
 }
 
-// findField returns the last value of a protobuf field, as bytes or as a varint. It returns zero
-// values if the message lacks the field or is malformed.
-func findField(message []byte, number protowire.Number) (b []byte, v uint64) {
-	for len(message) > 0 {
-		n, kind, size := protowire.ConsumeTag(message)
-		if size < 0 {
-			return nil, 0
-		}
-		message = message[size:]
-		if size = protowire.ConsumeFieldValue(n, kind, message); size < 0 {
-			return nil, 0
-		}
-		if n == number && kind == protowire.BytesType {
-			b, _ = protowire.ConsumeBytes(message)
-		} else if n == number && kind == protowire.VarintType {
-			v, _ = protowire.ConsumeVarint(message)
-		}
-		message = message[size:]
+// postOnce sends a request once, and returns the response's body. Its error tells backoff.Retry
+// whether and when to repeat the request.
+func (s *spanExporter) postOnce(request []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url, bytes.NewReader(request))
+	if err != nil {
+		return nil, backoff.Permanent(err)
 	}
-	return b, v
+	r.Header.Set("Content-Type", "application/x-protobuf")
+	resp, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return nil, backoff.Permanent(fmt.Errorf("%w: does a collector listen there for OTLP over HTTP? Its port is 4318 by default", err))
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	if err != nil {
+		return nil, backoff.Permanent(err)
+	}
+	if resp.StatusCode == http.StatusOK {
+		return text, nil
+	}
+	err = fmt.Errorf("%s: %s %s", s.url, resp.Status, strings.TrimSpace(string(text)))
+	if !slices.Contains(retryableStatuses, resp.StatusCode) {
+		return nil, backoff.Permanent(err)
+	}
+	if seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After")); seconds > 0 { // 0 if the header is absent or a date
+		return nil, backoff.RetryAfter(min(time.Duration(seconds)*time.Second, maxBackoff), err)
+	}
+	return nil, err
 }

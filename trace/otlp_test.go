@@ -120,8 +120,7 @@ func TestSend(t *testing.T) {
 
 // What a collector refuses is an error with its own words.
 func TestRefusedSpans(t *testing.T) {
-	partial := appendBytes(nil, fieldPartialSuccess,
-		appendBytes(appendVarintField(nil, fieldRejectedSpans, 2), fieldErrorMessage, "too old"))
+	partial := appendBytes(nil, 1, appendBytes(appendVarintField(nil, 1, 2), 2, "too old")) // partial_success: rejected_spans, error_message
 	for want, answer := range map[string]http.HandlerFunc{
 		"400 Bad Request malformed": func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "malformed", http.StatusBadRequest)
@@ -130,7 +129,7 @@ func TestRefusedSpans(t *testing.T) {
 	} {
 		server := httptest.NewServer(answer)
 		s := &spanExporter{ctx: t.Context(), url: server.URL}
-		s.addSpan("version 1", "", "version 1", "version 1", 0, 1, nil)
+		s.addSpan(s.newSpan("version 1", "", "version 1", "version 1", 0, 1))
 		if s.flush(); s.err == nil || !strings.Contains(s.err.Error(), want) {
 			t.Errorf("got %v, want %q", s.err, want)
 		}

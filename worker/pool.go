@@ -2,10 +2,10 @@ package worker
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
+	"github.com/cenkalti/backoff/v7"
 	"go.uber.org/zap"
 
 	"weir/client"
@@ -237,18 +237,16 @@ func (p *trainingPool[T]) saveRound(t *roundJob[T], s *savedClient[T]) error {
 
 // saveWithRetry retries with backoff until it succeeds: a full disk stalls a client, not the run.
 func (p *trainingPool[T]) saveWithRetry(ctx context.Context, t *roundJob[T], s *savedClient[T]) error {
-	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
+	save := func() (struct{}, error) {
 		err := p.saveRound(t, s)
 		p.disk.recordWrite(err)
-		if err == nil {
-			return nil
-		}
+		return struct{}{}, err
+	}
+	report := func(err error, wait time.Duration) {
 		p.log.Error("cannot write the client's state file; retrying",
 			zap.Uint32("client", t.client), zap.Duration("in", wait), zap.Error(err))
-		select {
-		case <-ctx.Done():
-			return errors.Join(ctx.Err(), err)
-		case <-time.After(wait):
-		}
 	}
+	delays := &backoff.ExponentialBackOff{InitialInterval: 100 * time.Millisecond, Multiplier: 2, MaxInterval: 2 * time.Second}
+	_, err := backoff.Retry(ctx, save, backoff.WithBackOff(delays), backoff.WithMaxElapsedTime(0), backoff.WithNotify(report))
+	return err
 }

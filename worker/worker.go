@@ -117,7 +117,7 @@ func newWorker[T vec.Float](cfg Config, p problem.Problem[T]) (*worker[T], error
 			trackDirection: cfg.Run.Selection.Directed(),
 		},
 		inbox:      make(chan any, 64+4*n),
-		downloader: downloader[T]{reader: reader, results: make(chan *download[T], 1), backoff: backoff{random: random}},
+		downloader: downloader[T]{reader: reader, results: make(chan *download[T], 1), backoff: seededBackoff{random: random}},
 	}
 	w.identity = newRunIdentity(&w.Config, d)
 	w.models.isBaseOfRound = func(v *modelVersion[T]) bool {
@@ -175,7 +175,7 @@ func (w *worker[T]) connectComponents(random *rand.Rand) {
 	}
 	w.heartbeats = heartbeater{
 		cfg: &w.Config, leader: &w.leader, countClients: func() int { return len(w.clients) }, wakeLoopAt: w.wakeups.wakeLoopAt,
-		results: make(chan *heartbeatExchange, 1), backoff: backoff{random: random},
+		results: make(chan *heartbeatExchange, 1), backoff: seededBackoff{random: random},
 	}
 	w.sender = sender[T]{
 		cfg: &w.Config, codec: w.codec, folder: &w.folder, leader: &w.leader, wakeups: &w.wakeups, timer: &w.timer,

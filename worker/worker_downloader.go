@@ -25,7 +25,7 @@ type downloader[T vec.Float] struct {
 	bytesAtStart int64     // what the link had received by then
 
 	retryAt      time.Time
-	backoff      backoff
+	backoff      seededBackoff
 	failingSince time.Time // when attempts began to fail on the connection's current server; or zero
 }
 

@@ -26,15 +26,16 @@ const (
 	maxHeartbeatsPerInterval = 10 // limits the heartbeats per interval of a worker whose clients need several
 )
 
-// backoff is exponential backoff with jitter, from minRetryDelay to maxRetryDelay.
-type backoff struct {
+// seededBackoff is exponential backoff from minRetryDelay to maxRetryDelay. Its jitter has a seed, so that
+// a fault in virtual time can be repeated.
+type seededBackoff struct {
 	delay  time.Duration
 	random *rand.Rand
 }
 
-func (b *backoff) reset() { b.delay = 0 }
+func (b *seededBackoff) reset() { b.delay = 0 }
 
-func (b *backoff) next() time.Duration {
+func (b *seededBackoff) next() time.Duration {
 	b.delay = min(max(minRetryDelay, 2*b.delay), maxRetryDelay)
 	return b.delay/2 + time.Duration(b.random.Float64()*float64(b.delay))
 }
@@ -59,7 +60,7 @@ type heartbeater struct {
 	results         chan *heartbeatExchange
 	cancelInFlight  context.CancelFunc // cancels the heartbeat in flight; nil if there is none
 	nextAt          time.Time
-	backoff         backoff
+	backoff         seededBackoff
 	nextClientID    uint32            // ID of the first client in the next heartbeat
 	urgentLeft      int               // heartbeats still to be sent without a pause
 	roundTripTime   time.Duration     // exponential moving average (EMA) of a heartbeat's round-trip time

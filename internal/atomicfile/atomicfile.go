@@ -23,6 +23,22 @@ func Write(path string, write func(io.Writer) error) error {
 	return SyncDir(filepath.Dir(path))
 }
 
+// Copy is Write with the content of another file. It creates the folders of the copy with folderMode.
+func Copy(from, to string, folderMode os.FileMode) error {
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	if err := os.MkdirAll(filepath.Dir(to), folderMode); err != nil {
+		return err
+	}
+	return Write(to, func(out io.Writer) error {
+		_, err := io.Copy(out, in)
+		return err
+	})
+}
+
 // SyncDir syncs a folder, so that created, renamed and removed files survive a crash of the
 // machine.
 func SyncDir(dir string) error {

@@ -3,7 +3,10 @@ package words
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
+
+	"github.com/dustin/go-humanize"
 )
 
 // Count formats a number with a noun, such as "1 node" or "3 nodes". The plural must end in s.
@@ -27,17 +30,8 @@ func listFirst(names []string, shown int) string {
 	return strings.Join(names, ", ")
 }
 
-// Bytes formats a size in decimal units: 512 B, 1.2 MB.
+// Bytes formats a size with three digits, in decimal units: 512 B, 1.2 MB.
 func Bytes(n uint64) string {
-	v, unit := float64(n), "B"
-	for _, next := range []string{"kB", "MB", "GB", "TB", "PB", "EB"} {
-		if v < 999.5 { // from 999.5 on, %.3g would print 1e+03
-			break
-		}
-		v, unit = v/1000, next
-	}
-	if unit == "B" {
-		return fmt.Sprintf("%d B", n)
-	}
-	return fmt.Sprintf("%.3g %s", v, unit)
+	rounded, _ := strconv.ParseFloat(fmt.Sprintf("%.3g", float64(n)), 64) //nolint:errcheck // the text is a number
+	return humanize.SI(rounded, "B")
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -60,7 +59,7 @@ func (r *Review) newAuditEntry(event string) AuditEntry {
 // archive copies the program and the config of a run into the audit folder, and then logs e. It
 // must be called before the program has run, since a trainer can modify its own files.
 func (r *Review) archive(dir string, e *AuditEntry) error {
-	err := copyFile(r.ConfigPath(dir), filepath.Join(dir, e.Config))
+	err := atomicfile.Copy(r.ConfigPath(dir), filepath.Join(dir, e.Config), 0o700)
 	if err == nil && e.Code != "" {
 		err = r.copyProgram(dir, filepath.Join(dir, e.Code))
 	}
@@ -82,25 +81,13 @@ func (r *Review) copyProgram(dir, to string) error {
 	err := errors.Join(os.RemoveAll(partial), os.MkdirAll(partial, 0o700))
 	for _, f := range r.Code.Files {
 		if err == nil {
-			err = copyFile(filepath.Join(r.FilesFolder(dir), f.Name), filepath.Join(partial, f.Name))
+			err = atomicfile.Copy(filepath.Join(r.FilesFolder(dir), f.Name), filepath.Join(partial, f.Name), 0o700)
 		}
 	}
 	if err == nil {
 		err = os.Rename(partial, to)
 	}
 	return errors.Join(err, os.RemoveAll(partial), atomicfile.SyncDir(filepath.Dir(to)))
-}
-
-func copyFile(from, to string) error {
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
-		return err
-	}
-	return atomicfile.Write(to, func(w io.Writer) error { _, err := io.Copy(w, in); return err })
 }
 
 // appendAuditEntry appends a line to the audit log, and syncs it to disk.
