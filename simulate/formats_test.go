@@ -6,12 +6,14 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"weir/config"
 	"weir/ledger"
+	"weir/record"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write testdata/*.checkpoint, which later builds must read")
@@ -61,7 +63,7 @@ func TestContinuesTheRunOfAnEarlierBuild(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := load(t, "small.yaml", append(sets, "problem={kind: none, dim: 30}", "clients.speed.median=1s", "stop.versions=20")...)
-			cfg = cfg.UnderRules(ledger.RulesV5) // later rules record more than the checkpoint has
+			cfg = cfg.UnderRules(ledger.RulesV5) // the checkpoint's
 			written := filepath.Join("testdata", name+".checkpoint")
 			if *rewrite {
 				ctx, cancel := context.WithCancel(context.Background())
@@ -75,10 +77,12 @@ func TestContinuesTheRunOfAnEarlierBuild(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			want, err := Run(context.Background(), cfg, Options{})
+			all := new(rows)
+			want, err := Run(context.Background(), cfg, Options{Rows: all})
 			if err != nil {
 				t.Fatal(err)
 			}
+			resumedAt := all.versions[8].Time
 			b, err := os.ReadFile(written)
 			if err != nil {
 				t.Fatal(err)
@@ -92,7 +96,10 @@ func TestContinuesTheRunOfAnEarlierBuild(t *testing.T) {
 				t.Fatal(err)
 			}
 			got.Summary.WallSeconds = want.Summary.WallSeconds
-			got.Summary.Outer = want.Summary.Outer // the checkpoint's build did not measure steps
+			// The checkpoint's build did not measure steps, discounts and dropouts, and listed no lost rounds.
+			want.Summary.Staleness.Discount, want.Summary.Updates.Dropouts, got.Summary.Outer = nil, 0, want.Summary.Outer
+			lostLater := slices.DeleteFunc(want.Summary.LostRounds, func(r record.LostRound) bool { return r.Ended <= resumedAt })
+			want.Summary.LostRounds = append([]record.LostRound(nil), lostLater...)
 			if diff := cmp.Diff(want.Summary, got.Summary); diff != "" {
 				t.Errorf("-uninterrupted +continued:\n%s", diff)
 			}

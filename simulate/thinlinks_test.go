@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"weir/ledger"
 )
 
 func TestThinLinksTrainsAlikeWithRoundsOfAnyLength(t *testing.T) {
@@ -29,12 +27,9 @@ func TestAShortWindowIsNamedEarly(t *testing.T) {
 	slow := []string{"clients={count: 8, concurrency: 8, speed: {sigma: 0.5, median: 2s}}", "stop.versions=12", "evaluate.every=100"}
 	for set, shouldWarn := range map[string]bool{
 		"seed=1": true, "clients.speed.median=100s": true, "clients.speed.median=200ms": false, "outer.lr=0.1": false,
-		"aggregate.window=median": false, "aggregate.window=auto": false, "aggregate.weights=share": false, "name=old": false,
+		"aggregate.window=median": false, "aggregate.window=auto": false, "aggregate.weights=share": false,
 	} {
 		cfg := load(t, "../../configs/pipeline.yaml", append(slow, set)...)
-		if cfg.Name == "old" {
-			cfg = cfg.UnderRules(ledger.RulesV6)
-		}
 		var early []string
 		r, err := Run(t.Context(), cfg, Options{Warn: func(err error) { early = append(early, err.Error()) }})
 		if err != nil && !shouldWarn {

@@ -210,7 +210,7 @@ func TestWithheldValuesAreAbsent(t *testing.T) {
 	if err := record.EachUpdate(run, spans.addRound); err != nil || rounds == 0 {
 		t.Fatalf("%d rounds, %v", rounds, err)
 	}
-	if bytes.Contains(spans.batch, []byte("weir.bytes_up")) || !bytes.Contains(spans.batch, []byte("weir.bytes_down")) {
+	if text := fmt.Sprint(spans.batch); strings.Contains(text, "weir.bytes_up") || !strings.Contains(text, "weir.bytes_down") {
 		t.Error("the spans have weir.bytes_up, or lack weir.bytes_down")
 	}
 }
