@@ -118,7 +118,7 @@ func TestStatusOfACluster(t *testing.T) {
 	}
 	for _, command := range []string{"status", "top"} {
 		var out strings.Builder
-		if code := run([]string{command, "--dir", dir}, console.Terminal{Out: &out, Err: io.Discard}); code != 0 {
+		if code := run([]string{command, dir}, console.Terminal{Out: &out, Err: io.Discard}); code != 0 {
 			t.Errorf("weir %s: exit status %d", command, code)
 		}
 		if diff := cmp.Diff(wantStatus, out.String()); diff != "" {

@@ -25,7 +25,7 @@ const (
 
 // A node reads the log and the snapshots of earlier builds, and comes to the same state from both.
 func TestReadsEarlierBuilds(t *testing.T) {
-	cfg := loadConfig(t, fuzzedRun, "name=written").UnderRules(ledger.RulesV5) // later rules record more than the snapshot has
+	cfg := loadConfig(t, fuzzedRun, "name=written").UnderRules(ledger.RulesV5)
 	if *rewrite {
 		write(t, newTestNode(t, cfg))
 	}
@@ -52,6 +52,8 @@ func TestReadsEarlierBuilds(t *testing.T) {
 	if err != nil || from == 0 {
 		t.Fatalf("from entry %d: %v", from, err)
 	}
+	j := whole.state.Journal // a replay records these too, which the snapshot's build did not
+	j.Discounts, j.Work = replica.DiscountTotals{}, nil
 	if a, b := describeState(t, whole), describeState(t, rest); a != b {
 		t.Errorf("the log and the snapshot lead to different states:\n%s\n%s", a, b)
 	}

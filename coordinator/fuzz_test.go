@@ -188,6 +188,8 @@ func newTestLeader(tb testing.TB, cfg config.Config) *leader[float32] {
 		l.sessions.clientHosts.set(i, host)
 		host.clients = append(host.clients, i)
 	}
+	l.observer.cfg = new(Config) // with fixed durations it observes nothing, and so needs no quorum
+	l.observer.cfg.Run.Clients.Durations = []float64{1}
 	n.leader.Store(l)
 	l.proposer.propose = func(e raft.Log) raft.ApplyFuture { // a large frame does not wait for the loop
 		n.Apply(&e)

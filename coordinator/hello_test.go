@@ -3,6 +3,7 @@ package coordinator
 import (
 	"testing"
 
+	"weir/internal/build"
 	"weir/keys"
 	"weir/protocol"
 	"weir/transport"
@@ -15,7 +16,8 @@ func TestHeartbeatUnderAnotherName(t *testing.T) {
 	hello := l.heartbeatHandler(t.Context())
 	say := func(name string) (refused uint64) {
 		before := l.n.counters.rejectionCounts()["malformed hello"]
-		hello(transport.Message{Subject: l.subjects.WithSender("bad_1").Hello(), Data: protocol.Encode(protocol.Hello{Worker: name, Process: "p"})})
+		h := protocol.Hello{Release: build.Number, Worker: name, Process: "p"}
+		hello(transport.Message{Subject: l.subjects.WithSender("bad_1").Hello(), Data: protocol.Encode(h)})
 		return l.n.counters.rejectionCounts()["malformed hello"] - before
 	}
 	if say("bad.1") != 0 {

@@ -84,8 +84,11 @@ func (l *fakeLeader) want(m transport.Message) {
 		l.reply(m, protocol.AppendOffer(nil, protocol.Offer{Node: l.node, Version: o.Version, Behind: true}, nil))
 		return
 	}
-	first := parts[0]
-	first = first[:min(w.Most, len(first))]
+	first := slices.Concat(parts...)
+	first = first[:min(len(first), protocol.MaxMessage*3/4)]
+	if l.term%2 == 1 { // the other leaders send more than was asked, or a large model would never cross a lossy network
+		first = first[:min(w.Most, len(first))]
+	}
 	l.reply(m, protocol.AppendOffer(nil, o, first))
 }
 
