@@ -106,7 +106,11 @@ func (f *Folder) add(name string, size allowance, left *allowance) error {
 		return os.Symlink(target, to)
 	case info.IsDir() && !isForeign(from):
 		// A folder with too many files is a data set. One with too many bytes may have a script's checkpoints.
-		if _, unreadable := os.ReadDir(from); unreadable == nil && size.entries <= left.entries {
+		if size.entries > left.entries {
+			f.linked[name] = true
+			return linkFiles(from, to)
+		}
+		if _, unreadable := os.ReadDir(from); unreadable == nil {
 			left.entries--
 			return f.fill(name, left)
 		}
@@ -119,6 +123,31 @@ func (f *Folder) add(name string, size allowance, left *allowance) error {
 	}
 	f.linked[name] = true
 	return os.Symlink(from, to)
+}
+
+// linkFiles repeats the folders of a tree, with links in place of its files. A link to the whole tree would be quicker, but
+// os.walk and Path.rglob do not follow it.
+func linkFiles(from, to string) error {
+	entries, unreadable := os.ReadDir(from)
+	if unreadable != nil || isForeign(from) {
+		return os.Symlink(from, to)
+	}
+	if err := os.Mkdir(to, 0o777); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), trialPrefix) {
+			continue
+		}
+		link := os.Symlink
+		if e.IsDir() {
+			link = linkFiles
+		}
+		if err := link(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // addAncestors gives each folder above Dir its other entries, as links. Small folders beside Dir are copied.

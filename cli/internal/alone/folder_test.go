@@ -1,9 +1,11 @@
 package alone
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"testing"
 )
 
@@ -47,5 +49,33 @@ func TestATrialReadsEverythingAndLeavesNothing(t *testing.T) {
 		if (string(text) == "old") == slices.Contains(added, name) || string(text) == "newer" {
 			t.Errorf("after the trial, %s has %q", name, text)
 		}
+	}
+}
+
+func TestASearchThatFollowsNoLinkFindsALargeDataSet(t *testing.T) {
+	source := t.TempDir()
+	data := filepath.Join(source, "samples/train")
+	if err := os.MkdirAll(data, 0o777); err != nil {
+		t.Fatal(err)
+	}
+	for i := range projectAllowance.entries {
+		if err := os.WriteFile(filepath.Join(data, strconv.Itoa(i)), nil, 0o666); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f, err := NewFolder(source, source)
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := 0
+	err = filepath.WalkDir(f.Dir, func(path string, _ fs.DirEntry, _ error) error {
+		info, err := os.Stat(path)
+		if err == nil && info.Mode().IsRegular() {
+			found++
+		}
+		return err
+	})
+	if err != nil || found != projectAllowance.entries {
+		t.Errorf("the trial finds %d of %d files (%v)", found, projectAllowance.entries, err)
 	}
 }
