@@ -28,7 +28,7 @@ from weir.running import _memory
 @pytest.fixture(autouse=True)
 def forget_warnings() -> None:
     """A trainer in this process must not pass on the warnings of an earlier test."""
-    notices.forget_warnings()
+    notices.take_findings()
 
 
 @pytest.fixture

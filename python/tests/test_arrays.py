@@ -5,6 +5,7 @@ import re
 import numpy as np
 import pytest
 from admm import Share
+from warned import list_texts
 
 import weir
 from weir._protocol.array_model import match_statistics
@@ -182,7 +183,7 @@ def test_float64_that_float32_cannot_carry_is_named(serve, start, warns):
     host = serve(Intercept())
     host.slots[0][:] = start
     host.work(client=0)
-    assert ("b is float64" in host.receive("done").get("warning", "")) == warns
+    assert ("b is float64" in list_texts(host.receive("done"))) == warns
 
 
 @pytest.mark.parametrize("rules, warns", [(3, False), (5, True)])
@@ -190,12 +191,11 @@ def test_a_trainers_own_attribute_statistics_marks_nothing(serve, rules, warns):
     host = serve(type("Own", (Normalised,), {"statistics": ["mean", "std"]})(), rules=rules)
     assert {t["role"] for t in host.model["tensors"]} == {"param"}
     host.work(client=0)
-    said = host.model.get("warning", "") + host.receive("done").get("warning", "")
+    said = list_texts(host.receive("done"))
     assert ("'mean' matches no tensor" in said) == warns
 
 
-@pytest.mark.parametrize("rules, expected", [(0, (True, 4)), (3, (False, 6)), (5, (True, 4))])
-def test_a_continued_run_gets_the_values_of_its_release(serve, rules, expected):
+def test_client_0_is_true_and_a_report_has_four_fields(serve):
     seen = []
 
     class Reads(Mean):
@@ -204,7 +204,7 @@ def test_a_continued_run_gets_the_values_of_its_release(serve, rules, expected):
             seen.append((bool(client), len(report), client == 0, report.ess))
             return model, report
 
-    host = serve(Reads(), rules=rules)
+    host = serve(Reads())
     host.work(client=0)
     host.receive("done")
-    assert seen == [(*expected, True, 2.0)] and len(weir.Report(1.0, 1)) == 4
+    assert seen == [(True, 4, True, 2.0)]

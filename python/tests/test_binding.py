@@ -8,6 +8,7 @@ import pytest
 torch = pytest.importorskip("torch")
 
 from torch import nn
+from warned import take_warnings
 
 import weir
 from weir._protocol import notices, semantics
@@ -209,9 +210,6 @@ def test_changes_that_would_not_be_saved_are_named(habit):
     process = Process(before=late(change)).work(4)
     with pytest.raises(UnsupportedError, match=says):
         process.work().evaluate()
-    process = Process(rules=4, before=late(change)).work(4)
-    with pytest.raises(UnsupportedError, match=says):
-        process.work()  # the fifth check is not a thorough one
     with pytest.raises(AssertionError, match=says):
         assert_pure(type(process.trainer))
 
@@ -229,11 +227,9 @@ def test_a_write_that_the_sample_misses_is_found_later():
         self.model.table = nn.Parameter(torch.zeros(10_000), requires_grad=False)
 
     habits = {"prepare": prepare, "before": late(lambda m: m.table.data[1].add_(1))}
-    with pytest.raises(UnsupportedError, match="table has changed"):
-        Process(rules=4, **habits).work(8)
-    notices.forget_warnings()
+    notices.take_findings()
     Process(**habits).work(8)
-    assert notices.take_warning().startswith("table is frozen, but has changed")
+    assert take_warnings().startswith("table is frozen, but has changed")
 
 
 def test_the_run_ends_and_not_the_round(serve):
@@ -279,15 +275,13 @@ DERIVED = {
 
 @pytest.mark.parametrize("habit", DERIVED)
 def test_tensors_that_a_round_derives_are_no_loss(habit):
-    notices.forget_warnings()
+    notices.take_findings()
     process, plain = Process(**DERIVED[habit]), Process()
     for _ in range(5):
         assert process.work().evaluate() == plain.work().evaluate()
     assert np.array_equal(process.x, plain.x)
-    assert "neither synchronised nor saved" in notices.take_warning()
-    assert not notices.take_warning()
-    with pytest.raises(UnsupportedError):
-        Process(rules=4, **DERIVED[habit]).work(2).evaluate()
+    (warning,) = take_warnings().splitlines()
+    assert "neither synchronised nor saved" in warning
 
 
 @pytest.mark.parametrize("change", [refresh, average_through_data])
@@ -296,7 +290,7 @@ def test_a_round_does_not_see_the_target_network_of_another(change):
         assert self.model[0].target.weight.equal(network()[2].weight)
 
     Process(prepare=add_target, before=check, after=change).work(6)
-    notices.forget_warnings()
+    notices.take_findings()
 
 
 def test_a_teacher_may_live_in_the_clients_state():
@@ -404,19 +398,14 @@ def test_a_cache_may_grow():
     Process(prepare=prepare, before=grow).work(3)
 
 
-def test_earlier_runs_keep_their_layout_and_results():
-    notices.forget_warnings()
-    process = Process(rules=3, prepare=add_constants, before=late(REFUSED["unfreezes"][0])).work(6)
-    assert {"mask", "1.scales"} <= process.tensors().keys()
-    assert not process.tensors()["0.mean"].any()
-    assert notices.take_warning().startswith("0.mean was replaced") and not notices.take_warning()
+def test_earlier_runs_keep_their_layout():
+    assert {"mask", "1.scales"} <= Process(rules=3, prepare=add_constants).work(2).tensors().keys()
 
 
-@pytest.mark.parametrize("rules, training", [(0, False), (3, True)])
-def test_runs_of_the_first_release_keep_eval_mode(rules, training):
-    process = Process(rules=rules, prepare=lambda self: self.model.eval()).work()
-    assert process.trainer.model[3].training == training
-    notices.forget_warnings()
+def test_a_round_leaves_eval_mode():
+    process = Process(prepare=lambda self: self.model.eval()).work()
+    assert process.trainer.model[3].training
+    notices.take_findings()
 
 
 @pytest.mark.parametrize("weight, loss", [(1.0, None), (1e20, np.inf)])
@@ -427,7 +416,7 @@ def test_a_skipped_batch_does_not_cost_the_round(weight, loss):
 
     report = Process(work=work).work().report
     assert (report.loss, report.metrics) == (loss, {"accuracy": 1})
-    assert bool(notices.take_warning()) == (loss is None)
+    assert bool(take_warnings()) == (loss is None)
 
 
 def test_assert_pure_finds_updates_that_are_zero():

@@ -106,7 +106,7 @@ def test_the_schedule_applies_once(rate, reads_first, has_scheduler, applies, ex
     optimizer.param_groups[0]["lr"] = rate
     assert schedule.local["lr"] == 0.05
     schedule.apply(optimizer)
-    notices.forget_warnings()
+    notices.take_findings()
     assert optimizer.param_groups[0]["lr"] == pytest.approx(expected)
 
 

@@ -12,10 +12,11 @@ torch = pytest.importorskip("torch")
 from sites import SCRIPTS, run_weir
 from tiers import full
 from torch.utils.data import DataLoader, DistributedSampler
+from warned import take_warnings
 
 import weir
 from weir._prepared.kept import adapt_kept
-from weir._protocol.notices import UnsupportedError, take_warning
+from weir._protocol.notices import UnsupportedError
 from weir._script.training_state import Kept, record_first_round
 from weir._torch.binding import Module
 from weir._torch.ranks import Ranks
@@ -137,10 +138,10 @@ def test_an_edited_learning_rate_is_not_replaced_silently(folder, rate, warns):
         script.kept.replace([script.optimizer], [scheduler])
     first.train(1)
     first.kept.objects[1].step()
-    list(iter(take_warning, ""))
+    take_warnings()
     second.begin(first.train(2))
     assert second.optimizer.param_groups[0]["lr"] == 0.05
-    assert ("keep has restored the old one" in take_warning()) == warns
+    assert ("keep has restored the old one" in take_warnings()) == warns
 
 
 def test_old_states_are_removed_unless_a_checkpoint_has_them(folder):
@@ -191,14 +192,14 @@ def test_unusable_states_are_named(folder):
         Script().begin(state)
     file.unlink()
     assert Script().begin(state) == 0
-    assert any("round-1 is missing" in warning for warning in iter(take_warning, ""))
+    assert "round-1 is missing" in take_warnings()
 
 
 def test_a_value_that_cannot_be_pickled_is_named(folder):
     stopper = {"best_loss": 0.5, "log": (line for line in [])}
     with pytest.raises(TypeError, match="cannot pickle 'generator'"):
         Script(*adapt_kept([stopper], None)).begin(b"")
-    assert any("cannot save 'log', a generator" in warning for warning in iter(take_warning, ""))
+    assert "cannot save 'log', a generator" in take_warnings()
 
 
 class Stream(torch.utils.data.IterableDataset):

@@ -11,7 +11,6 @@ import pytest
 torch = pytest.importorskip("torch")
 
 from weir._prepared.output_folders import LightningOutput, TransformersOutput
-from weir._protocol import semantics
 from weir._protocol.notices import take_findings
 
 
@@ -20,7 +19,6 @@ def site(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
     monkeypatch.chdir(tmp_path)
     ends: dict[str, bool] = {}
     return SimpleNamespace(
-        rules=semantics.NEWEST,
         folder=tmp_path / "0.files",
         client=0,
         welcome={"kind": request.param},

@@ -16,7 +16,7 @@ from torch.utils.data import DataLoader, DistributedSampler, Subset, WeightedRan
 
 import weir
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import open_batches
+from weir._prepared.data import SiteBatches
 from weir._prepared.data_description import describe_data
 from weir._prepared.kept import adapt_kept
 from weir._prepared.schedulers import TimelineSchedulers
@@ -124,14 +124,12 @@ def test_what_depends_on_a_sites_own_count_is_refused(own_classes):
 def test_every_site_has_its_own_order(options):
     def read_first_batch(client):
         torch.manual_seed(client)  # as a round does
-        return str(next(open_batches(DataLoader(range(50), 10, **options()), client)))
+        return str(next(SiteBatches(DataLoader(range(50), 10, **options()), client)))
 
     assert len(set(map(read_first_batch, range(3)))) == 3
 
 
 def test_data_that_sites_cannot_share_is_refused():
-    with pytest.raises(UnsupportedError, match="does not shuffle"):
-        open_batches(DataLoader(range(9), generator=torch.Generator()), 1)
     with pytest.raises(UnsupportedError, match=r"for a stream.*weir\.join"):
         describe_data(DataLoader(torch.utils.data.ChainDataset([])))
     splits = [describe_data(DataLoader(Subset(range(9), i))) for i in ([1, 2], [2, 1], [1, 3])]

@@ -21,7 +21,7 @@ from weir._prepared.boundaries import Boundaries
 from weir._prepared.data import SiteBatches, rewind_batches
 from weir._prepared.loop import _check_arguments
 from weir._prepared.numbering import DrySteps, choose_steps, rank_step
-from weir._protocol.notices import UnsupportedError, forget_warnings
+from weir._protocol.notices import UnsupportedError, take_findings
 
 
 def test_boundaries_of_the_cases_that_go_reads_too():
@@ -80,7 +80,7 @@ def test_only_a_restart_names_a_loader_that_cannot_repeat_its_order(capsys):
     batches.load_state_dict(batches.state_dict())
     next(batches)
     assert "after a restart" in capsys.readouterr().err
-    forget_warnings()
+    take_findings()
 
 
 def test_an_average_decays_by_the_steps_of_the_script_alone():
@@ -239,6 +239,28 @@ def test_a_script_may_break_at_its_last_step_or_at_a_validation(tmp_path, every,
     assert run.summary["steps"] == limit
     for saved in (torch.load(tmp_path / f"{machine}.pt") for machine in range(2)):
         assert all(torch.equal(saved[name], x) for name, x in run.state_dict().items())
+
+
+CHANGES_WEIGHTS = """
+for step, batch in weir.prepare(model, optimizer, loader).steps(30, every=10):
+    if {condition}:
+        model.weight.data.mul_(0.99)
+    train(batch)
+    if step == 29:
+        torch.save(model.state_dict(), "last.pt")
+"""
+
+
+def test_a_change_before_every_step_is_no_part_of_the_validated_model(tmp_path):
+    ended, kinds = simulate(tmp_path, CHANGES_WEIGHTS.format(condition=True))
+    assert ended.returncode == 0 and not kinds, ended.stderr
+    final, saved = weir.read(tmp_path / "run").state_dict(), torch.load(tmp_path / "last.pt")
+    assert all(torch.equal(saved[name], x) for name, x in final.items())
+
+
+def test_a_change_at_only_the_validations_is_refused(tmp_path):
+    ended, _ = simulate(tmp_path, CHANGES_WEIGHTS.format(condition="step % 10 == 9"))
+    assert ended.returncode and "changes the model's weights" in ended.stderr
 
 
 @full

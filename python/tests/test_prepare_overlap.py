@@ -20,7 +20,6 @@ from weir._prepared.boundaries import Boundaries
 from weir._prepared.requests import TimelineRequests
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.timeline import Timeline
-from weir._protocol import semantics
 from weir._protocol.notices import take_findings
 from weir._script.large_state import LargeState
 
@@ -136,7 +135,7 @@ def test_a_terminated_script_writes_its_moments_and_ends(hooks):
 
 
 def test_a_process_that_starts_in_the_last_validation_continues_in_the_last_epoch(hooks):
-    site = MagicMock(welcome={"asynchronous": True}, rules=max(semantics.COUNTED_SCRIPTS))
+    site = MagicMock(welcome={"asynchronous": True})
     model = torch.nn.Linear(1, 1)
     schedulers = TimelineSchedulers(torch.optim.SGD(model.parameters(), 1), [])
     timeline = Timeline(site, model, schedulers, MagicMock())

@@ -10,7 +10,6 @@ pytest.importorskip("lightning")
 import torch
 
 import weir.lightning
-from weir._protocol import semantics
 from weir._script.callbacks import should_finish
 from weir._script.ending import Ending
 from weir._script.stages import will_train_again
@@ -104,9 +103,9 @@ LOCAL_WORK = {  # the names look like a second stage
 }
 
 
-def list_finishes(tmp_path, source, rules=semantics.NEWEST):
+def list_finishes(tmp_path, source):
     """Returns for each stage of a script whether it ends the part."""
-    answers, run = [], SimpleNamespace(_rules=rules, _ending=Ending())
+    answers, run = [], SimpleNamespace(_ending=Ending())
 
     class Trainer:
         def __init__(self, callbacks=()):
@@ -127,7 +126,6 @@ def list_finishes(tmp_path, source, rules=semantics.NEWEST):
 def test_names_tell_a_stage_whose_callback_cannot_be_followed(tmp_path, factory):
     source = OPAQUE_FACTORIES[factory] + "\ntrainer = make()\ntrainer.fit()" * 2
     assert list_finishes(tmp_path, source) == [False, True]
-    assert list_finishes(tmp_path, source, rules=6) == [True, True]
 
 
 @pytest.mark.parametrize("work", LOCAL_WORK)

@@ -84,7 +84,6 @@ def test_sparse_momentum():
 def test_dicts_keep_their_types():
     state = [defaultdict(list, a=[1]), Counter("aab"), OrderedDict(b=1), {"c": defaultdict(int)}]
     assert repr(there_and_back(state)) == repr(state)
-    assert state_codec.encode(state[:3], rules=6) == state_codec.encode([*map(dict, state[:3])])
 
 
 def test_a_factory_that_cannot_be_kept_is_named_when_it_is_missed():

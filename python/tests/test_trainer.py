@@ -22,10 +22,10 @@ def test_a_report_is_a_tuple_of_four():
 
 def test_a_report_keeps_its_further_figures():
     report = weir.Report(1.0, 2, 3, 4.0, 5.0, {"a": 6}, b=7)
-    assert (report.ess, report.metrics) == (report[4], report[5]) == (5.0, {"a": 6, "b": 7})
+    assert (report.ess, report.metrics) == (5.0, {"a": 6, "b": 7})
     six = (1.0, 2, 3, 4.0, 5.0, {"a": 6, "b": 7})
     copies = [pickle.loads(pickle.dumps(report)), copy.deepcopy(report), weir.Report._make(six)]
-    assert all(c == report == six for c in [*copies, weir.Report(**report._asdict())])
+    assert all(c == report for c in [*copies, weir.Report(**report._asdict())])
     assert report._replace(loss=0.0).metrics == report.metrics
     assert report._replace(ess=1.0) != report
     assert repr(weir.Report(1.0, 2)).endswith("rms=0.0, ess=0.0, metrics={})")

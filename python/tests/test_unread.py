@@ -5,6 +5,7 @@ import dataclasses
 import pickle
 
 import pytest
+from warned import take_warnings
 
 from weir import Round
 from weir._protocol import notices
@@ -31,11 +32,11 @@ def make_round():
     ],
 )
 def test_unread_keys_are_named(work, unread):
-    notices.forget_warnings()
+    notices.take_findings()
     watch = UnreadKeys(KEYS)
     work(watch.watch(make_round(), is_round=True))
     watch.end_round()
-    assert notices.take_warning().partition(":")[0] == ", ".join(unread)
+    assert take_warnings().partition(":")[0] == ", ".join(unread)
 
 
 @pytest.mark.parametrize(
@@ -57,4 +58,4 @@ def test_a_new_rate_is_named_as_unused_unless_a_round_reads_it(is_round):
     keys = UnreadKeys(["local.lr_changes"])
     assert keys.watch(make_round(), is_round=is_round).local["lr"] == 0.1
     keys.end_round()
-    assert ("the new learning rate is unused" in notices.take_warning()) != is_round
+    assert ("the new learning rate is unused" in take_warnings()) != is_round

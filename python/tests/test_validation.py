@@ -10,7 +10,7 @@ torch = pytest.importorskip("torch")
 from torch.utils.data import DataLoader
 
 from weir._protocol import notices
-from weir._script import validation, validation040
+from weir._script import validation
 from weir._script.written_files import watch_files
 from weir._torch.ranks import Ranks
 
@@ -89,20 +89,6 @@ def test_lightning(package, tmp_path):
     assert len(results) == 6 and results[-1] == (pytest.approx(expected), 13)
 
 
-@pytest.mark.filterwarnings("ignore")
-def test_lightning_in_a_run_of_040(tmp_path):
-    pytest.importorskip("lightning")
-    results = []
-
-    def validate(trainer):
-        loaders = validation.find_validation_data(trainer)
-        results.append(validation040.validate_lightning(trainer, loaders))
-
-    state, _ = fit("lightning.pytorch", tmp_path, validate)
-    assert state["rate"] == 0.1 / 2 ** (3 + 6)
-    assert results[-1][0].keys() == {"val_loss_0", "val_loss_1", "scaled_0", "scaled_1", "scale"}
-
-
 @pytest.mark.parametrize("has_names", [False, True])
 def test_transformers(tmp_path, has_names):
     transformers = pytest.importorskip("transformers")
@@ -140,8 +126,6 @@ def test_transformers(tmp_path, has_names):
     prefixes = ["a_", "b_"] if has_names else [""]
     assert metrics == {p + n: own[f"eval_{p}{n}"] for p in prefixes for n in ("loss", "length")}
     assert metrics[prefixes[0] + "length"] == 25 and samples == (5 if has_names else 3)
-    old, old_samples = validation040.validate_transformers(trainer)
-    assert (old.keys(), old_samples) == (metrics.keys(), samples)
     trainer.calls, trainer.compute_metrics = 0, lambda _: torch.save(0, tmp_path / "best.pt") or {}
     validation.validate_transformers(trainer, Ranks())
     assert trainer.calls > 0
@@ -174,22 +158,12 @@ def test_a_scripts_own_log_runs_only_for_a_metric_that_is_needed(tmp_path, neede
     calls = []
     trainer = make_trainer_with_own_log(tmp_path, calls)
     validation._warn_of_skipped_log.cache_clear()
-    notices.forget_warnings()
-    metrics, _ = validation.validate_transformers(trainer, Ranks(), runs_log=True, needed=needed)
+    notices.take_findings()
+    metrics, _ = validation.validate_transformers(trainer, Ranks(), needed=needed)
     assert metrics == {"entropy": 3} | dict.fromkeys(needed, 2)
     assert len(calls) == len(needed) - 1
     kinds = [finding["kind"] for finding in notices.take_findings()]
     assert kinds == ([] if calls else ["own_log_skipped"])
-    notices.forget_warnings()
-
-
-def test_a_run_of_070_keeps_calling_the_scripts_own_log(tmp_path):
-    calls = []
-    trainer = make_trainer_with_own_log(tmp_path, calls)
-    metrics, _ = validation.validate_transformers(
-        trainer, Ranks(), runs_log=True, runs_own_log=True
-    )
-    assert (metrics, len(calls)) == ({"entropy": 3, "val_loss": 2}, 1)
 
 
 @pytest.mark.filterwarnings("ignore")

@@ -15,19 +15,15 @@ from safetensors.torch import load_file
 from sites import SCRIPTS, run_weir
 from tiers import full
 from torch import nn
+from warned import take_warnings
 
 import weir
-from weir._protocol.notices import UnsupportedError, take_warning
+from weir._protocol.notices import UnsupportedError
 from weir._script import shared_files
 from weir._script.copies import EarlyCopies, EvaluationWatch
 from weir._script.optimizers import Optimizers, Schedule
 from weir._torch.binding import Module
 from weir._torch.rounding import add_change
-
-
-def take_warnings():
-    return "\n".join(iter(take_warning, ""))
-
 
 X = torch.ones(2)
 

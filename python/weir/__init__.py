@@ -11,10 +11,6 @@ An existing script needs `weir.prepare` and `weir run`. For sites with their own
 run with `weir.join()`.
 """
 
-import sys as _sys
-import typing as _typing
-
-from weir import _moved
 from weir._prepared import startup as _startup
 from weir.cycle import Cycle
 from weir.joined import Joined, join
@@ -64,6 +60,3 @@ __all__ = [
 
 _startup.mark_import()
 _startup.seed_script()
-_sys.meta_path.append(_moved.MovedModules())
-if not _typing.TYPE_CHECKING:  # a type checker would accept every misspelt name
-    __getattr__ = _moved.import_attribute

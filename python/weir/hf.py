@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from functools import partial
 from typing import Any
 
 import torch
@@ -18,10 +17,10 @@ from weir._protocol import semantics
 from weir._protocol.checks import check
 from weir._protocol.launch import is_in_run
 from weir._protocol.notices import UnsupportedError, warn
-from weir._script import validation, validation040
-from weir._script.callbacks import add_default_evaluation, choose_validation, should_finish
+from weir._script.callbacks import add_default_evaluation, should_finish
 from weir._script.local_decisions import warn_of_early_stopping
 from weir._script.shared_files import claim_folder
+from weir._script.validation import validate_transformers
 from weir._torch.parallel import DEEPSPEED, SUPPORTED
 from weir.cycle import Cycle
 from weir.joined import Joined, size
@@ -159,24 +158,15 @@ class Callback(transformers.TrainerCallback):
         if evaluate := options.get("evaluate"):
             options["evaluate"] = lambda: _select_metrics(evaluate(), options.get("metrics"))
         has_data = trainer.eval_dataset is not None
-        runs_log = self._run._rules in semantics.LOGGED_METRICS
-        has_evaluator = runs_log and getattr(trainer, "evaluator", None) is not None
+        has_evaluator = getattr(trainer, "evaluator", None) is not None
         needed = [*self._run._deciding_metrics, *(options.get("metrics") or ())]
-        run_validation = choose_validation(
-            self._run,
-            partial(
-                validation.validate_transformers,
-                runs_log=runs_log,
-                runs_own_log=self._run._rules in semantics.OWN_LOG_OF_070,
-                needed=needed,
-            ),
-            validation040.validate_transformers,
-        )
-        validate = partial(run_validation, trainer) if has_data or has_evaluator else None
-        add_default_evaluation(self._run, options, validate)
-        if self._run._rules in semantics.UNLOADED_CHECKPOINTS:
-            # The checkpoint would replace the steps that the round has yet to send.
-            trainer._load_best_model = lambda: None
+
+        def validate() -> tuple[dict[str, Any], int]:
+            return validate_transformers(trainer, self._run._job.ranks, needed=needed)
+
+        add_default_evaluation(self._run, options, validate if has_data or has_evaluator else None)
+        # The checkpoint would replace the steps that the round has yet to send.
+        trainer._load_best_model = lambda: None
         if self._run._has_open_metrics and has_data and "metrics" not in options:
             options["metrics"] = _declare_main_metric(args, trainer.eval_dataset)
         self._run._exportable = model if hasattr(model, "save_pretrained") else None
@@ -187,10 +177,7 @@ class Callback(transformers.TrainerCallback):
     @check
     def _warn_of_local_decisions(self, trainer: transformers.Trainer) -> None:
         warn_of_early_stopping(trainer.callback_handler.callbacks, self._run.clients)
-        if (
-            trainer.args.load_best_model_at_end
-            and self._run._rules in semantics.UNLOADED_CHECKPOINTS
-        ):
+        if trainer.args.load_best_model_at_end:
             _warn_of_unloaded_model()
 
     def _wrap_training_step(self, trainer: transformers.Trainer) -> None:

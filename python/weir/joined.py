@@ -109,7 +109,7 @@ class Joined:
         self._is_length_from_data = False  # a callback has found that epochs give the length
         self._start_tensors = message.get("start")
         self._noise = NoiseGuard(message["kind"])
-        self._report = RoundReport(self._rules)
+        self._report = RoundReport()
         self._unread = UnreadKeys(message.get("changed") or ())
         self._unread.watch(self, is_round=True)
 
@@ -147,9 +147,7 @@ class Joined:
         It is `trainers/N.files` in the run's folder, or on a cluster in the worker's.
         Without weir it is `output`.
         """
-        name = "output" if self._is_standalone else os.environ.get("WEIR_FOLDER")
-        if not name:
-            raise UnsupportedError("run.folder needs the program weir 0.7.0 or later")
+        name = "output" if self._is_standalone else os.environ["WEIR_FOLDER"]
         os.makedirs(name, exist_ok=True)
         return Path(name)
 
@@ -222,7 +220,7 @@ class Joined:
             self._follow_budget(self._rounds, follow_budget)
             return
         self._check_options(every, samples)
-        self._job.join_ranks(model, self._rules)
+        self._job.join_ranks(model)
         ranks = self._job.ranks
         ranks.require_equal(
             every=every, evaluate=bool(evaluate), keep=keep is not None, samples=callable(samples)
@@ -239,7 +237,6 @@ class Joined:
         self._requests.exportable, self._requests.tokenizer = self._exportable, tokenizer
         options = RoundOptions(
             client=self.client,
-            rules=self._rules,
             local=self._local,
             fixed_steps=every,
             count_samples=count_samples,
@@ -270,7 +267,7 @@ class Joined:
                 self.clients,
                 lambda: self._is_length_from_data or _is_whole_epochs(follow_budget, keep),
             )
-        self._exit_handler.watch_rounds(rounds, self._rules, is_unlimited=self._is_unlimited)
+        self._exit_handler.watch_rounds(rounds, is_unlimited=self._is_unlimited)
         if not every:
             self._unread.mark_used("round.steps")
         if apply_schedule is not False:
@@ -358,7 +355,7 @@ class Joined:
                 "steps of all clients together"
             )
         self._follows_budget = True
-        rounds.progress.follow(check_lengths(lengths), self._rules)
+        rounds.progress.follow(check_lengths(lengths))
 
     def _send_description(
         self, size: int | None, *, is_sized_later: bool, keeps: bool, follows_overlap: bool

@@ -15,12 +15,10 @@ import torch
 
 from weir._prepared.alone import AloneRecord
 from weir._prepared.site import Site
-from weir._protocol import semantics
 from weir._protocol.checks import check
 from weir._protocol.launch import is_in_run
 from weir._protocol.notices import UnsupportedError, warn
-from weir._script import validation, validation040
-from weir._script.callbacks import add_default_evaluation, choose_validation, should_finish
+from weir._script.callbacks import add_default_evaluation, should_finish
 from weir._script.local_decisions import warn_of_early_stopping
 from weir._script.schedulers import StepCalls, count_scheduler_calls
 from weir._script.shared_files import claim_folder
@@ -30,6 +28,7 @@ from weir._script.validation import (
     find_validation_data,
     import_lightning,
     replace_attributes,
+    validate_lightning,
 )
 from weir._torch.parallel import DEEPSPEED
 from weir.cycle import Cycle
@@ -125,22 +124,20 @@ class Callback(_LightningCallback):
             schedulers = [config.scheduler for config in trainer.lr_scheduler_configs]
             options["keep"] = [*schedulers, trainer.precision_plugin, _Progress(trainer), *keep]
         if options.get("follow_budget") is True:
-            options["follow_budget"] = _measure_schedules(trainer, self._run._rules)
+            options["follow_budget"] = _measure_schedules(trainer)
             intervals = [config.interval for config in trainer.lr_scheduler_configs]
             self._run._is_length_from_data = trainer.max_steps == -1 and "step" in intervals
         self._follows_budget = options.get("follow_budget") not in (None, False)
         if self._follows_budget:
-            is_readable = self._run._rules in semantics.READABLE_LIMITS
-            lift = _lift_stop_tests if is_readable else _lift_limits
-            self._own_limits.enter_context(lift(trainer.fit_loop))
+            self._own_limits.enter_context(_lift_stop_tests(trainer.fit_loop))
         warn_of_early_stopping(trainer.callbacks, self._run.clients)
         if self._run.clients > 1 and any(map(_selects_best, trainer.checkpoint_callbacks)):
             _warn_of_own_checkpoint()
         loaders = find_validation_data(trainer)
-        run_validation = choose_validation(
-            self._run, validation.validate_lightning, validation040.validate_lightning
-        )
-        validate = partial(run_validation, trainer)
+
+        def validate(loaders: Any) -> tuple[dict[str, Any], int]:
+            return validate_lightning(trainer, loaders, self._run._job.ranks)
+
         if evaluate := options.get("evaluate"):
             options["evaluate"] = partial(_evaluate_within_fit, trainer, validate, evaluate)
         default = None if loaders is None else partial(validate, loaders)
@@ -286,7 +283,7 @@ def _lift_stop_tests(loop: Any) -> Iterator[None]:
             owner.__class__ = kind
 
 
-def _measure_schedules(trainer: Any, rules: int) -> dict[Any, Any]:
+def _measure_schedules(trainer: Any) -> dict[Any, Any]:
     """Returns each scheduler with the times at which Lightning would step it."""
     if not (configs := trainer.lr_scheduler_configs):
         return {}
@@ -303,7 +300,7 @@ def _measure_schedules(trainer: Any, rules: int) -> dict[Any, Any]:
             "follow_budget needs the length of the schedule: set the trainer's max_steps, or "
             "max_epochs for a scheduler that steps once an epoch"
         )
-    if rules not in semantics.JOINT_SCHEDULERS or not 0 < per_epoch * steps < math.inf:
+    if not 0 < per_epoch * steps < math.inf:
         return {c.scheduler: math.ceil(totals[c.interval] / c.frequency) for c in configs}
     by_step_first = sorted(configs, key=lambda config: config.interval != "step")
     return {c.scheduler: StepCalls(steps, count_scheduler_calls(trainer, c)) for c in by_step_first}

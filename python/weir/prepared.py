@@ -7,17 +7,15 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from types import FrameType
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, Any
 
 from weir._prepared.alone_loop import AloneLoop
 from weir._prepared.site import Site
 from weir._protocol.launch import is_in_run
-from weir._protocol.notices import UnsupportedError
 
 if TYPE_CHECKING:  # they import torch
     from weir._prepared.epoch_loop import EpochLoop
     from weir._prepared.loop import Loop
-    from weir._prepared.loop080 import Loop080
 
 
 def prepare(
@@ -82,7 +80,7 @@ class Loader:
         self._alone = AloneLoop(
             loader, optimizer, loop.site.client if loop else Site.ended_client or 0
         )
-        self._epochs: EpochLoop | Loop080 | None = None
+        self._epochs: EpochLoop | None = None
 
     def epochs(self, count: int, stop: int | None = None, *, every: int = 0) -> Iterator[int]:
         """Yields the numbers of the epochs, like `range`. A `break` ends the whole run.
@@ -100,15 +98,9 @@ class Loader:
         if loop is None:
             return self._alone.run_epochs(numbers)
         from weir._prepared.epoch_loop import EpochLoop
-        from weir._prepared.loop080 import Loop080
 
-        if loop.is_counted:
-            self._epochs = EpochLoop(loop, numbers, every)
-            return _watch_break(self._epochs.run(frame), loop.stop_early)
-        if numbers.start or every:
-            _refuse_in_older_run("loader.epochs with a start or every")
-        self._epochs = Loop080(loop)
-        return _watch_break(self._epochs.run_epochs(len(numbers), frame), loop.stop_early)
+        self._epochs = EpochLoop(loop, numbers, every)
+        return _watch_break(self._epochs.run(frame), loop.stop_early)
 
     def range(self, start: int, stop: int | None = None, *, every: int = 0) -> Iterator[int]:
         """Yields the numbers of the steps, like `range`, and leaves the data to the script.
@@ -128,8 +120,6 @@ class Loader:
             return self._alone.run_steps(numbers)
         from weir._prepared.step_loop import StepLoop
 
-        if not loop.is_counted:
-            _refuse_in_older_run("loader.range")
         steps = StepLoop(loop, "range", numbers, every).run(sys._getframe(1))
         return _watch_break(steps, loop.stop_early)
 
@@ -147,16 +137,10 @@ class Loader:
         numbers, loop, frame = _to_range(count, stop), self._begin_loop(), sys._getframe(1)
         if loop is None:
             return _add_batches(self._alone.run_steps(numbers), _repeat(self._alone))
-        from weir._prepared.loop080 import Loop080
         from weir._prepared.step_loop import StepLoop
 
         loop.count_batches("steps")
-        if numbers.start == 0 and (every == 2 or not loop.is_counted):
-            steps = Loop080(loop).run_steps(len(numbers), every, frame)
-        elif loop.is_counted:
-            steps = StepLoop(loop, "steps", numbers, every).run(frame)
-        else:
-            _refuse_in_older_run("loader.steps with a start")
+        steps = StepLoop(loop, "steps", numbers, every).run(frame)
         return _watch_break(_add_batches(steps, loop.batches), loop.stop_early)
 
     def report(self, **metrics: Any) -> None:
@@ -203,10 +187,6 @@ class Loader:
 
 def _to_range(start: int, stop: int | None) -> range:
     return range(start) if stop is None else range(start, stop)
-
-
-def _refuse_in_older_run(what: str) -> NoReturn:
-    raise UnsupportedError(f"{what} needs a run that weir 0.9.0 or later has begun: start one")
 
 
 def _add_batches(steps: Iterator[int], batches: Iterator[Any]) -> Iterator[tuple[int, Any]]:

@@ -139,7 +139,6 @@ class Combiner:
 
         """
         self._rule, self._args = rule, args
-        self._rules = rules
         self._separates = rules in semantics.SEPARATE_STATISTICS
         self._memory = memory
         self._run = run
@@ -174,12 +173,12 @@ class Combiner:
             return self._call_once(self._cut_statistics(window), kept)
         if self._separates:
             return self._call_twice(window, kept)
-        return self._call_as_in_030(window, kept)
+        return self._call_with_one_state(window, kept)
 
     def _call_once(self, window: _Window, kept: bytearray) -> bytes:
         memory = _decode_state(kept)
         answer = self._call_rule(window, memory)
-        after = _encode_state(memory, self._rules)  # before the write: it may view the slot
+        after = _encode_state(memory)  # before the write: it may view the slot
         self._write_result(window.model, answer)
         return after
 
@@ -205,11 +204,11 @@ class Combiner:
             answer, second_memory = window.model, {}  # weir averages unchanged statistics
             self._warn_of_averaging(error)
         self._announce_calls()
-        after = _encode_state(memory | {_STATISTICS_KEY: second_memory}, self._rules)
+        after = _encode_state(memory | {_STATISTICS_KEY: second_memory})
         self._write_result(window.model, np.concatenate([parameters, answer[len(parameters) :]]))
         return after
 
-    def _call_as_in_030(self, window: _Window, kept: bytearray) -> bytes:
+    def _call_with_one_state(self, window: _Window, kept: bytearray) -> bytes:
         before = window.model.copy()
         try:
             return self._call_once(window, kept)
@@ -316,5 +315,5 @@ def _decode_state(kept: bytearray) -> dict[str, Any]:
     return state_codec.decode(bytearray(kept)) if kept else {}
 
 
-def _encode_state(memory: dict[str, Any], rules: int) -> bytes:
-    return state_codec.encode(memory, "state", rules) if memory else b""
+def _encode_state(memory: dict[str, Any]) -> bytes:
+    return state_codec.encode(memory, "state") if memory else b""

@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from weir._protocol import semantics, state_codec
+from weir._protocol import state_codec
 from weir._protocol.notices import describe_function
 from weir._protocol.seeds import seed_everything
 
@@ -115,19 +115,16 @@ that persists between calls. It returns clients' numbers, or a float weight for 
 class Selector:
     """Calls a selection function on the table in shared memory, and checks its result."""
 
-    def __init__(
-        self, function: Select, memory: int, args: Mapping[str, Any], rules: int = semantics.NEWEST
-    ) -> None:
+    def __init__(self, function: Select, memory: int, args: Mapping[str, Any]) -> None:
         """Creates a selector.
 
         Args:
             function: The selection function.
             memory: File descriptor of the shared memory.
             args: The function's hyperparameters.
-            rules: The run's semantics version.
 
         """
-        self._function, self._memory, self._args, self._rules = function, memory, args, rules
+        self._function, self._memory, self._args = function, memory, args
         self._table: NDArray[np.float64] = np.empty((0, 0))
 
     def select(self, message: dict[str, Any], kept: bytearray) -> tuple[dict[str, Any], bytes]:
@@ -152,7 +149,7 @@ class Selector:
             fields = {"chosen": self._check_clients(result, request["count"])}
         if not fields["chosen"] and not request["may_wait"]:
             raise self._refuse("no idle client", "choose at least one while none is training")
-        return fields, state_codec.encode(state, "state", self._rules) if state else b""
+        return fields, state_codec.encode(state, "state") if state else b""
 
     def _map_table(self, request: dict[str, Any]) -> NDArray[np.float64]:
         shape = _FIXED_COLUMNS + len(request.get("metrics") or ()), request["clients"]

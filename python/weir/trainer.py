@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import chain, islice, repeat
@@ -93,7 +92,7 @@ class WorkingClient(Client):
 
 
 class IntegerClient(WorkingClient):
-    """The client passed to `validate`, and to `work` in runs of 0.2.0. Client 0 is falsy."""
+    """The client passed to `validate`. Client 0 is falsy."""
 
     __bool__ = int.__bool__
 
@@ -223,15 +222,11 @@ class Report(_ReportFields):
 
         """
         merged = {**metrics, **more} if metrics else more
-        report: Report
-        if cls is _SixFieldReport or (cls is Report and REPORTS_HAVE_SIX_FIELDS.get()):
-            report = tuple.__new__(_SixFieldReport, (loss, samples, steps, rms, ess, merged))
-        else:
-            report = tuple.__new__(cls, (loss, samples, steps, rms))
+        report = tuple.__new__(cls, (loss, samples, steps, rms))
         report.ess, report.metrics = ess, merged
         return report
 
-    # Compatibility with 0.2.0, where `ess` and `metrics` were the fifth and sixth tuple elements.
+    # The methods of a named tuple would drop `ess` and `metrics`.
     @classmethod
     def _make(cls, iterable: Iterable[Any]) -> Report:  # type: ignore[override]
         return cls(*iterable)
@@ -246,16 +241,9 @@ class Report(_ReportFields):
 
     __replace__ = _replace
 
-    def __getitem__(self, index: Any) -> Any:
-        if isinstance(index, int) and index in (4, 5):
-            return self.ess if index == 4 else self.metrics
-        return tuple.__getitem__(self, index)
-
     def __eq__(self, other: object) -> bool:
         if isinstance(other, Report):
             return self._asdict() == other._asdict()
-        if isinstance(other, tuple) and len(other) == len(self.__match_args__):
-            return tuple(self._asdict().values()) == other
         return tuple.__eq__(self, other)
 
     def __ne__(self, other: object) -> bool:
@@ -266,16 +254,6 @@ class Report(_ReportFields):
     def __repr__(self) -> str:
         fields = ", ".join(f"{name}={value!r}" for name, value in self._asdict().items())
         return f"{type(self).__name__}({fields})"
-
-
-class _SixFieldReport(Report):
-    """A report in a run that 0.2.0 began, in which it unpacks into all six fields."""
-
-    _fields = Report.__match_args__  # type: ignore[assignment]
-
-
-REPORTS_HAVE_SIX_FIELDS = ContextVar("REPORTS_HAVE_SIX_FIELDS", default=False)
-"""Set while a process serves a run that 0.2.0 began. The user's code creates reports too."""
 
 
 class Trainer:

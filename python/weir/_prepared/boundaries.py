@@ -17,7 +17,7 @@ class Boundaries(NamedTuple):
     """The number that the script gives its first epoch, or without epochs its first step."""
 
     def describe(self) -> dict[str, Any]:
-        """Returns the fields for weir. Those that release 0.8.0 lacks are sent only if needed."""
+        """Returns the fields for weir. A `first` of 0 is absent, as in stored descriptions."""
         return {name: x for name, x in self._asdict().items() if name != "first" or x}
 
     def with_length(self, steps: int, epoch: int = 0) -> Boundaries:
@@ -25,7 +25,7 @@ class Boundaries(NamedTuple):
 
         Args:
             steps: The run's length.
-            epoch: The steps of its epochs. Runs of release 0.8.0 do not state them.
+            epoch: The steps of its epochs. With 0, they follow from the length.
 
         """
         if not self.epoch:

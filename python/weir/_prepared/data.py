@@ -8,11 +8,7 @@ from typing import Any
 
 import torch
 
-from weir._prepared.data_description import describe_data as describe_data  # tests of 0.8.0
 from weir._prepared.habits import FirstBatches
-from weir._prepared.site import Site
-from weir._protocol import semantics
-from weir._protocol.notices import UnsupportedError
 from weir.cycle import Cycle, _get_global_state, _with_samplers
 
 # Samplers that shuffle by the epoch get other epochs at each site.
@@ -77,33 +73,6 @@ class SiteBatches(Cycle):
 def rewind_batches(batches: Cycle, state: Mapping[str, Any]) -> None:
     """Returns to the position before a dry iteration. It is no restart, so no order is checked."""
     batches.load_state_dict({**state, "details": state["details"] | {"first_batch": None}})
-
-
-def open_site_batches(loader: Any, site: Site, source: Any = None) -> Cycle:
-    """Returns a site's endless batches, by the rules of its run."""
-    reader = SiteBatches if site.rules in semantics.COUNTED_SCRIPTS else open_batches
-    return reader(loader, site.client, source)
-
-
-def open_batches(loader: Any, client: int, source: Any = None) -> Cycle:
-    """Returns a site's endless batches, as runs of release 0.8.0 read them.
-
-    Args:
-        loader: The DataLoader.
-        client: The site's client.
-        source: What yields the loader's batches, if a library has wrapped it.
-
-    """
-    batches = Cycle(loader if source is None else source)
-    if client == 0:
-        return batches
-    if not _shuffles(loader):
-        raise UnsupportedError(
-            "weir.prepare: the loader does not shuffle, so all machines would train on the same "
-            "batches: pass shuffle=True, or a sampler that draws from torch's generators"
-        )
-    _separate_order(batches, client)
-    return batches
 
 
 def _separate_order(batches: Cycle, client: int) -> None:

@@ -8,7 +8,6 @@ from types import FrameType
 from typing import Any
 
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import SiteBatches
 from weir._prepared.epoch_placement import EpochPlacement
 from weir._prepared.loop import Loop, check_numbers, require_work
 from weir._prepared.numbering import DrySteps
@@ -252,7 +251,6 @@ class EpochLoop:
         loop.restore_buffers()
         if self._timeline.steps.is_dry and loop.site.welcome["clients"] > 1:
             # This machine may have no step in the epoch.
-            assert isinstance(loop.batches, SiteBatches)
             loop.batches.enter_epoch(self._timeline.boundaries.first + self._epoch)
         batch = next(loop.batches)
         if type(loop.loader).__name__ == "DataLoaderShard":  # accelerate steps at the last batch

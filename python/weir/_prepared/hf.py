@@ -13,12 +13,12 @@ import transformers
 
 from weir._prepared.alone import AloneRecord
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import open_site_batches
+from weir._prepared.data import SiteBatches
 from weir._prepared.data_description import describe_trainer_data
 from weir._prepared.devices import warn_of_smaller_batch
 from weir._prepared.kept import adapt_kept
 from weir._prepared.output_folders import TransformersOutput, is_earlier_result
-from weir._prepared.placement import place_trainer
+from weir._prepared.placement import TrainerPlacement
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
 from weir._prepared.timeline import Timeline
@@ -98,7 +98,7 @@ class TimelineCallback(transformers.TrainerCallback):
             unwrap_optimizer(trainer.optimizer),
         )
         warn_of_smaller_batch(args.n_gpu, args.per_device_train_batch_size)
-        self._batches = open_site_batches(loader, self._site)
+        self._batches = SiteBatches(loader, self._site.client)
         accumulated = args.gradient_accumulation_steps
         self._epoch_steps = -(-len(loader) // accumulated)
         self._last_step_batches = (len(loader) - 1) % accumulated + 1
@@ -109,7 +109,7 @@ class TimelineCallback(transformers.TrainerCallback):
         boundaries = Boundaries(state.max_steps, self._epoch_steps, 0, (*filter(None, intervals),))
         scaler = trainer.accelerator.scaler
         keep = [_TrainerState(trainer), *([scaler] if scaler else []), *self._keep]
-        placement = place_trainer(schedulers, self._site.rules, has_hooks=_has_step_hooks(trainer))
+        placement = TrainerPlacement(schedulers, has_hooks=_has_step_hooks(trainer))
         started = self.timeline.start(boundaries, data, keep, placement, metrics=self._metrics)
         started.requests.tokenizer = getattr(trainer, "processing_class", None)
         self._output = TransformersOutput(self._site, trainer)

@@ -14,15 +14,14 @@ from typing import Any
 from weir._prepared.alone import AloneRecord
 from weir._prepared.average import MovingAverage, find_averages
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import open_site_batches
+from weir._prepared.data import SiteBatches
 from weir._prepared.data_description import describe_trainer_data
 from weir._prepared.kept import adapt_kept
 from weir._prepared.output_folders import LightningOutput
-from weir._prepared.placement import place_trainer
+from weir._prepared.placement import TrainerPlacement
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
 from weir._prepared.timeline import Timeline
-from weir._protocol import semantics
 from weir._protocol.checks import check
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script.validation import name_columns, name_metric
@@ -80,18 +79,18 @@ class TimelineHooks:
             describe_trainer_data(loader, "weir.lightning"),
             _find_boundaries(trainer),
         )
-        batches = open_site_batches(loader, self._site, loop._combined_loader)
+        batches = SiteBatches(loader, self._site.client, loop._combined_loader)
         batches._length = trainer.num_training_batches
         by_epoch = [c for c in configs if c.interval == "epoch" and not c.reduce_on_plateau]
         schedulers = TimelineSchedulers(
             optimizer, [c.scheduler for c in configs], {c.scheduler: c.frequency for c in by_epoch}
         )
         timeline = Timeline(
-            self._site, module, schedulers, batches, _find_averages(trainer, module, self._site)
+            self._site, module, schedulers, batches, _find_averages(trainer, module)
         )
         self._fetcher = _Fetcher(trainer, timeline, batches)
         keep = [_CallbackStates(trainer), trainer.precision_plugin, *self._keep]
-        placement = place_trainer(schedulers, self._site.rules, has_hooks=True)
+        placement = TrainerPlacement(schedulers, has_hooks=True)
         timeline.start(boundaries, data, keep, placement, metrics=_find_monitored_metric(trainer))
 
     def on_train_epoch_start(self, trainer: Any, module: Any) -> None:
@@ -298,10 +297,10 @@ def _check_trainer(trainer: Any, module: Any) -> None:
         raise UnsupportedError(f"weir.lightning.prepare does not support {what}: {_USE_CALLBACK}")
 
 
-def _find_averages(trainer: Any, module: Any, site: Site) -> list[MovingAverage]:
+def _find_averages(trainer: Any, module: Any) -> list[MovingAverage]:
     """Returns the average of a `WeightAveraging`, which the trainer validates and saves."""
     callbacks = (c for c in trainer.callbacks if _has_base(c, "WeightAveraging"))
-    if (callback := next(callbacks, None)) is None or site.rules not in semantics.COUNTED_SCRIPTS:
+    if (callback := next(callbacks, None)) is None:
         return []
     warn(
         "metrics_of_average",

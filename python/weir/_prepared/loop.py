@@ -12,7 +12,7 @@ import torch
 
 from weir._prepared.average import find_averages
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import open_site_batches, rewind_batches
+from weir._prepared.data import SiteBatches, rewind_batches
 from weir._prepared.data_description import describe_data
 from weir._prepared.habits import OwnModelWatch
 from weir._prepared.kept import adapt_kept
@@ -20,7 +20,6 @@ from weir._prepared.placement import Placement
 from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
 from weir._prepared.timeline import Timeline
-from weir._protocol import semantics
 from weir._protocol.notices import UnsupportedError
 from weir._script.optimizers import unwrap_optimizer
 from weir._script.schedulers import unwrap_scheduler
@@ -43,8 +42,6 @@ class Loop:
         ema: Any,
     ) -> None:
         self.site, self.loader, self._keep = site, loader, keep
-        self.is_counted = site.rules in semantics.COUNTED_SCRIPTS
-        """False in a run of release 0.8.0."""
         self.step = self.batch = 0
         """The numbers that the present batch has in the script alone."""
         self.is_step_told = self.is_batch_told = False
@@ -56,15 +53,14 @@ class Loop:
         _check_arguments(model, optimizers, given)
         self._buffers: list[tuple[torch.Tensor, torch.Tensor]] = []  # before a dry iteration
         self._data = _describe_batches(loader)
-        self.batches = open_site_batches(() if loader is None else loader, site)
+        self.batches = SiteBatches(() if loader is None else loader, site.client)
         self.schedulers = TimelineSchedulers(optimizers, given)
         self.averages = find_averages(model, ema)
         self.timeline = Timeline(site, model, self.schedulers, self.batches, self.averages)
         self.own_model = OwnModelWatch(
             model, lambda: self.timeline.steps.count, self.timeline.hooks
         )
-        if self.is_counted:
-            self.schedulers.adopt_later_scheduler()
+        self.schedulers.adopt_later_scheduler()
 
     def start(
         self,
@@ -92,8 +88,6 @@ class Loop:
         """Returns `step`, `batch` or `machine`. A script that knows its step may set its rate."""
         if name == "machine":
             return self.site.client
-        if not self.is_counted:
-            raise UnsupportedError(f"loader.{name} needs a run that weir 0.9.0 or later has begun")
         self.schedulers.own_rates.is_told = True
         if name == "step":
             self.is_step_told = True
@@ -121,7 +115,8 @@ class Loop:
         data = self.batches.state_dict()
         self._buffers = [(buffer, buffer.clone()) for buffer in self._model.buffers()]
         was_validating, schedulers.is_validating = schedulers.is_validating, is_validation
-        steps.is_dry, steps.on_step = True, self.restore_buffers
+        steps.is_dry = True
+        steps.on_step = self._restore_version if is_validation else self.restore_buffers
         schedulers.begin_dry_iteration()
         try:
             yield
@@ -131,12 +126,17 @@ class Loop:
             schedulers.is_validating = was_validating
             self.restore_buffers()
             self._buffers = []
+        self.timeline.validated_weights.check()
         for average in self.averages:
             average.ignore_updates()
         # Several machines skip batches anyway, and going back would start the loader again.
         has_read = (self.batches.epoch, self.batches.position) != (data["epoch"], data["position"])
         if has_read and self.site.welcome["clients"] == 1:
             rewind_batches(self.batches, data)
+
+    def _restore_version(self) -> None:
+        self.timeline.validated_weights.undo_step()
+        self.restore_buffers()
 
     def restore_buffers(self) -> None:
         """Undoes what a dry iteration's forward passes have done, as to BatchNorm's statistics."""

@@ -16,7 +16,6 @@ from types import SimpleNamespace
 from typing import Any
 
 from weir._prepared.site import Site
-from weir._protocol import semantics
 from weir._protocol.notices import warn
 
 _SAVER_PATHS = ("dirpath", "best_model_path", "kth_best_model_path", "last_model_path")
@@ -174,8 +173,7 @@ class LightningOutput:
                 is_default = os.fspath(logger.save_dir) == os.fspath(old_root)
                 name = "" if is_default else os.path.basename(os.path.abspath(logger.save_dir))
                 logger._root_dir = logger._save_dir = os.path.join(folder, name)
-                if site.rules in semantics.COUNTED_SCRIPTS:
-                    _continue_log(logger)
+                _continue_log(logger)
 
     def publish(self) -> list[MovedFolder]:
         """Copies the files so far, and returns the folders that have got them."""

@@ -8,7 +8,6 @@ from weir._prepared.boundaries import Boundaries
 from weir._prepared.numbering import MAX_RANK, DrySteps, choose_steps, rank_number, rank_step
 from weir._prepared.requests import Request
 from weir._prepared.schedulers import TimelineSchedulers
-from weir._protocol import semantics
 from weir._protocol.notices import warn
 
 # A finding needs this many multiples of ten, of which a machine has missed this share.
@@ -16,7 +15,7 @@ _MIN_COUNTED_HOOKS, _MAX_MISSED_SHARE = 16, 0.25
 
 
 class Placement:
-    """Puts each step into the middle of those that it replaces, as runs of release 0.8.0 do."""
+    """Follows the planned steps of a round. A subclass chooses them."""
 
     unit = 1.0
     """The batches in one step of the timeline, if the placement counts batches."""
@@ -59,8 +58,7 @@ class Placement:
         self._move_schedulers(position, boundaries, is_validated=True)
 
     def _choose_positions(self, request: Request, boundaries: Boundaries) -> list[int]:
-        span, count = request.end - request.position, request.steps
-        return [request.position + (2 * i + 1) * span // (2 * count) for i in range(count)]
+        raise NotImplementedError
 
     def _move_schedulers(
         self, position: int, boundaries: Boundaries, *, is_validated: bool
@@ -103,13 +101,6 @@ class TrainerPlacement(Placement):
                 "goes by global_step or batch_idx, it runs less often there than alone: write "
                 "`if global_step >= next_due` in place of `if global_step % n == 0`",
             )
-
-
-def place_trainer(schedulers: TimelineSchedulers, rules: int, *, has_hooks: bool) -> Placement:
-    """Returns the placement of a library's trainer, by the rules of its run."""
-    if rules in semantics.COUNTED_SCRIPTS:
-        return TrainerPlacement(schedulers, has_hooks=has_hooks)
-    return Placement(schedulers)
 
 
 class RangePlacement(Placement):

@@ -11,6 +11,7 @@ import torch
 
 from weir._prepared.early_steps import EarlySteps
 from weir._prepared.site import Site
+from weir._prepared.state080 import convert_states
 from weir._prepared.unsaved_state import UnsavedStateCheck
 from weir._protocol.notices import UnsupportedError
 from weir._script.evaluation import Evaluator
@@ -103,7 +104,7 @@ class TimelineRequests:
         if site.welcome.get("asynchronous") and is_real and self._is_large():
             self._large_state = LargeState(optimizers, hooks)
         saved = [self._large_state] if self._large_state else self._optimizers
-        self._kept = Kept(site.job.ranks, self.module, saved, keep)
+        self._kept = Kept(site.job.ranks, self.module, saved, keep, convert_states)
         overlap = Overlap(site.job.ranks, self.module, local)
         self.early_steps = EarlySteps(overlap, is_saved=not is_real)
         self._follows_overlap = bool(local.get("auto_overlap"))

@@ -99,24 +99,19 @@ class TimelineSchedulers:
         if self._calls is not None and not self.is_validating:
             self.own_rates.check()
 
-    def end_iteration(
-        self, *, is_skipped: Any = False, is_extra: bool = False, is_irregular: bool = False
-    ) -> None:
+    def end_iteration(self, *, is_skipped: Any = False, is_irregular: bool = False) -> None:
         """Runs after a step and the script's calls that follow it.
 
         Args:
             is_skipped: Whether GradScaler has skipped the step. A tensor is read only if needed.
-            is_extra: Whether the step is not on the timeline, as that of an epoch's last batches.
             is_irregular: Whether the iteration may make other calls than the one before.
 
         """
         self.check_rates()
         calls, self._calls = self._calls or [], None
-        if is_extra:
-            self.step_again(1 if calls else 0)
-        elif calls == self._pattern:
+        if calls == self._pattern:
             return
-        elif not calls and is_skipped:  # alone, the schedule would be one step late too
+        if not calls and is_skipped:  # alone, the schedule would be one step late too
             self._position += self._pattern is not None
         elif self._pattern is None or is_irregular or self.own_rates.is_told:
             self._learn_pattern(calls)
@@ -148,7 +143,7 @@ class TimelineSchedulers:
                 self.end_epoch(number, is_scripts=is_validated and number == position // epoch)
             elif self._position < position:
                 self._position += 1
-                self.step_again(1)
+                self._make_calls(self._pattern)
             else:
                 break
         self.own_rates.accept()
@@ -168,10 +163,6 @@ class TimelineSchedulers:
                 self._step(scheduler)
             else:
                 _warn_of_lag(type(scheduler).__name__)
-
-    def step_again(self, count: int) -> None:
-        """Repeats the calls of an iteration."""
-        self._make_calls((self._pattern or []) * count)
 
     def record_missed_validation(self) -> None:
         """Names the schedulers that have not seen a metric which those of other sites have."""

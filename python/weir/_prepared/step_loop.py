@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from types import FrameType
 
 from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import SiteBatches
 from weir._prepared.loop import Loop, check_numbers, require_work
 from weir._prepared.numbering import DrySteps
 from weir._prepared.placement import RangePlacement
+from weir._protocol import semantics
 from weir._protocol.notices import UnsupportedError
 
 # A script may leave out a step now and then, as after a bad batch. More often means accumulation.
@@ -25,7 +25,8 @@ class StepLoop:
         self._form, self._numbers, self._every = form, numbers, int(every)
         # The timeline leaves out the first and the last numbers if all of them are dry.
         stop = numbers.stop
-        if every and stop > every and stop % every <= 2:
+        is_trimmed = loop.site.rules in semantics.TRIMMED_TIMELINES
+        if is_trimmed and every and stop > every and stop % every <= 2:
             stop -= stop % every
         is_first_dry = bool(every) and (numbers.start + 1) % every == 0
         first = min(numbers.start + is_first_dry, stop - 1)
@@ -57,7 +58,6 @@ class StepLoop:
             return
         position = timeline.position if timeline.steps.is_dry else self._placement.position
         number, before = self._dry.avoid(timeline.boundaries.first + position), timeline.steps.count
-        assert isinstance(loop.batches, SiteBatches)
         if self._form == "range":
             loop.batches.first_batches.watch_next_input()
         loop.own_model.begin_step()

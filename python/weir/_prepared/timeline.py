@@ -13,8 +13,6 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import Any
 
-import torch
-
 from weir._prepared.average import MovingAverage
 from weir._prepared.boundaries import Boundaries
 from weir._prepared.data import SiteBatches, rewind_batches
@@ -27,14 +25,12 @@ from weir._prepared.schedulers import TimelineSchedulers
 from weir._prepared.site import Site
 from weir._prepared.step_timer import StepTimer
 from weir._prepared.steps import StepWatch
+from weir._prepared.validated_weights import ValidatedWeights
 from weir._prepared.validations import Validations
-from weir._protocol import semantics
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script.copies import UnnamedAverages
-from weir._script.local_decisions import sample_weights
 from weir._script.losses import Losses
 from weir._script.skipped_steps import SkippedSteps
-from weir.cycle import Cycle
 from weir.trainer import Report
 
 
@@ -77,7 +73,7 @@ class Timeline:
         site: Site,
         model: Any,
         schedulers: TimelineSchedulers,
-        batches: Cycle,
+        batches: SiteBatches,
         averages: Sequence[MovingAverage] = (),
     ) -> None:
         """Watches the optimisers. `start` begins the run."""
@@ -105,7 +101,6 @@ class Timeline:
         self._target = 0  # a position within the open stretch, before its boundary
         self._unvalidated = 0  # the end of the last round, in the kept state
         self._data_before_dry_step: dict[str, Any] | None = None
-        self._validated_weights: torch.Tensor | None = None
         self._judged_rate: dict[str, float] = {}  # until the next update reports it
         self._has_had_stretch = self._has_lost_variables = False
 
@@ -142,10 +137,13 @@ class Timeline:
         self._requests = TimelineRequests(
             self._site, self._model, schedulers.optimizers, [*own, *keep], self.hooks
         )
+        self.validated_weights = ValidatedWeights(
+            self._requests.module, self._requests.exchange.load_version
+        )
         self._unnamed_averages = UnnamedAverages(self._requests.module, schedulers.optimizers)
         fixed = {} if all(map(has_usual_rate, schedulers.optimizers)) else {"fixed_rate": True}
         self._requests.describe({**boundaries.describe(), **data, **fixed}, metrics or {})
-        self._site.exit_handler.watch_rounds(self, self._site.rules, is_unlimited=True)
+        self._site.exit_handler.watch_rounds(self, is_unlimited=True)
         self._site.exit_handler.end_training = self.end_training
         return self._requests
 
@@ -218,10 +216,9 @@ class Timeline:
     def show_version(self) -> None:
         """Gives the script the version of the open request, before the round's first step."""
         self._load_version()
-        self._validated_weights = None
-        if self._site.rules not in semantics.COUNTED_SCRIPTS or self._request is None:
-            return
-        if self._request.is_round:  # the script may open a loader of its own, and so shuffle
+        self.validated_weights.forget()
+        # The script may open a loader of its own, and so shuffle.
+        if self._request is not None and self._request.is_round:
             self._requests.exchange.begin_steps(int(self._request.message["seed"]) ^ 1)
 
     def end_iteration(self, *, is_irregular: bool = False, is_skipped: bool = False) -> None:
@@ -329,7 +326,7 @@ class Timeline:
         return self._schedulers.is_known or self.position == 0
 
     def _enter_epoch(self) -> None:
-        if isinstance(self._batches, SiteBatches) and self.boundaries.epoch:
+        if self.boundaries.epoch:
             epoch = self.position // self.boundaries.epoch
             self._batches.enter_epoch(self.boundaries.first + epoch)
 
@@ -396,12 +393,7 @@ class Timeline:
         self._schedulers.check_between_epochs(has_lost_variables=self._has_lost_variables)
         module = self._requests.module
         module.follow(module.index.model)
-        before, self._validated_weights = self._validated_weights, None
-        if before is not None and not torch.equal(before, sample_weights(module)):
-            raise UnsupportedError(
-                "weir.prepare: the script changes the model's weights between epochs, which the "
-                "next round would undo: load a checkpoint after the loop, or use weir.join"
-            )
+        self.validated_weights.end_validation()
         request = self._request
         planned = max(1, request.steps - self._requests.early_steps.count) + request.overlap
         self._placement.begin_round(request.with_steps(planned), self.boundaries)
@@ -466,7 +458,7 @@ class Timeline:
             "validation_seconds": self._validations.take_seconds() or None,
             "exchange_seconds": self._requests.exchange_seconds or None,
         }
-        if isinstance(batches, SiteBatches) and (checksum := batches.first_batches.take_checksum()):
+        if checksum := batches.first_batches.take_checksum():
             metrics["first_batches"] = checksum
         metrics, self._judged_rate = metrics | self._judged_rate, {}
         round.sent_after, self._unvalidated = round.count_steps(placement.unit), round.request.end
@@ -492,7 +484,7 @@ class Timeline:
         self._requests.early_steps.discard()
         self._load_version()
         self._phase, self._schedulers.is_validating = _Phase.VALIDATING, True
-        self._validated_weights = sample_weights(self._requests.module)
+        self.validated_weights.begin_validation()
         self._site.connection.send_phase("validating")
         waited = self._site.turn.acquire()
         is_real = self._site.welcome["kind"] == "cluster"  # simulated sites have a folder each

@@ -17,7 +17,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from weir._protocol.layout import Layout
-from weir._protocol.notices import UnsupportedError, take_findings, take_warning
+from weir._protocol.notices import UnsupportedError, take_findings
 from weir._protocol.wire import Wire
 from weir.trainer import Report
 
@@ -128,7 +128,7 @@ class Connection:
         self._send(op="started", slot=slot)
 
     def send_report(self, slot: int, report: Report, state: bytes, **fields: Any) -> None:
-        """Ends a round, and passes on the oldest warning that weir has not shown.
+        """Ends a round.
 
         Args:
             slot: Index of the slot that holds the trained model.
@@ -139,8 +139,6 @@ class Connection:
         """
         if report.metrics:
             fields["metrics"] = _encode_metrics(report.metrics)
-        if warning := take_warning():
-            fields["warning"] = warning
         if findings := take_findings():
             fields["findings"] = findings
         # This is the only frequent message, so it is formatted by hand: json takes twice as long.
@@ -188,15 +186,14 @@ class Connection:
         self._send(op="validated", slot=slot, metrics=_encode_metrics(metrics), samples=samples)
 
     def send_aggregate(self, slot: int, state: bytes) -> None:
-        """Answers `combine`, and passes on the oldest warning that weir has not shown.
+        """Answers `combine`.
 
         Args:
             slot: Index of the slot that holds the next model.
             state: The aggregation function's encoded state.
 
         """
-        fields: dict[str, Any] = {"warning": warning} if (warning := take_warning()) else {}
-        self._send(state, op="combined", slot=slot, **fields)
+        self._send(state, op="combined", slot=slot)
 
     def send_selection(self, slot: int, fields: Mapping[str, Any], state: bytes) -> None:
         """Answers `select`.
@@ -210,7 +207,7 @@ class Connection:
         self._send(state, op="selected", slot=slot, **fields)
 
     def send_finished(self, slot: int, error: str | None = None) -> None:
-        """Answers `finish`, and passes on the warnings that weir has not shown.
+        """Answers `finish`.
 
         Args:
             slot: Index of the slot.
@@ -218,7 +215,7 @@ class Connection:
 
         """
         fields: dict[str, Any] = {"error": error} if error else {}
-        self._send(op="finished", slot=slot, warnings=list(iter(take_warning, "")), **fields)
+        self._send(op="finished", slot=slot, **fields)
 
     def send_error(self, slot: int, error: BaseException, **fields: Any) -> None:
         """Reports an error to weir, which decides whether the run continues.

@@ -157,7 +157,7 @@ def _request_channels() -> list[int]:
     if not path:
         refuse(
             "a launcher has closed descriptors 3 and 4, and WEIR_SOCKET is not set: "
-            "use weir 0.3.0 or later, with a temporary folder that it can write to"
+            "give weir a temporary folder that it can write to"
         )
     try:
         with socket.socket(socket.AF_UNIX) as connection:
@@ -189,10 +189,7 @@ def is_beside_weir() -> bool:
 def read_welcome() -> dict[str, Any]:
     """Returns the `welcome` message without `start`, for a rank that does not talk to weir."""
     if not os.environ.get("WEIR_WELCOME"):
-        refuse(
-            "several ranks need weir 0.3.0 or later, problem.isolate: true, "
-            "and problem.args of less than 60 kB"
-        )
+        refuse("several ranks need problem.isolate: true, and problem.args of less than 60 kB")
     welcome: dict[str, Any] = json.loads(os.environ["WEIR_WELCOME"])
     return welcome
 

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import os
 import sys
-from collections import deque
 from typing import Any
 
-# Warnings that weir has not been told of. Releases before 0.8.0 read only the texts.
+# Warnings that weir has not been told of.
 _findings: dict[tuple[str, str], str] = {}
-_pending: deque[str] = deque(maxlen=16)
 _MAX_FINDINGS = 256
 
 
@@ -35,7 +33,6 @@ def warn(kind: str, text: str, subject: str = "") -> None:
 
     """
     print(f"warning: {text}", file=sys.stderr)
-    _pending.append(text)
     if len(_findings) < _MAX_FINDINGS:
         _findings.setdefault((kind, subject), text)
 
@@ -44,17 +41,6 @@ def take_findings() -> list[dict[str, str]]:
     """Returns the warnings since the last call, in the form of the protocol's `findings`."""
     keys = list(_findings)  # another thread may add one meanwhile
     return [{"kind": key[0], "subject": key[1], "text": _findings.pop(key)} for key in keys]
-
-
-def forget_warnings() -> None:
-    """Drops the warnings that weir has not been told of."""
-    _findings.clear()
-    _pending.clear()
-
-
-def take_warning() -> str:
-    """Returns the oldest warning that weir has not been told of, or an empty string."""
-    return _pending.popleft() if _pending else ""
 
 
 def describe_function(function: Any) -> str:

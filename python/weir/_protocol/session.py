@@ -19,7 +19,7 @@ from weir._protocol.unread_keys import UnreadKeys
 from weir._protocol.wire import Wire
 from weir.rules import Combiner, Rule
 from weir.selection import Select, Selector
-from weir.trainer import REPORTS_HAVE_SIX_FIELDS, Report, Round, Run, Trainer
+from weir.trainer import Report, Round, Run, Trainer
 
 # Callback that receives the number of rounds so far, and the metrics of an evaluation.
 Measured = Callable[[int, Mapping[str, float]], None]
@@ -80,13 +80,6 @@ class Session:
 
     def run(self) -> None:
         """Serves requests until weir sends `stop`."""
-        token = REPORTS_HAVE_SIX_FIELDS.set(False)
-        try:
-            self._serve_requests()
-        finally:  # the process may go on to other runs
-            REPORTS_HAVE_SIX_FIELDS.reset(token)
-
-    def _serve_requests(self) -> None:
         handlers: dict[str, Handler] = {
             "welcome": self._welcome,
             "memory": self._map_memory,
@@ -122,13 +115,10 @@ class Session:
         )
         self._run, self._rules = run, semantics.read_rules(message)
         self._budget = read_budget(message)
-        REPORTS_HAVE_SIX_FIELDS.set(self._rules in semantics.VALUES_OF_020)
         self._rule_args = message.get("aggregation_args") or {}
         if self._select_function is not None:
             args = message.get("selection_args") or {}
-            self._selector = Selector(
-                self._select_function, self._connection.memory, args, self._rules
-            )
+            self._selector = Selector(self._select_function, self._connection.memory, args)
         elif message.get("selects"):
             raise RuntimeError(
                 "this program selects no clients: end it with weir.serve(..., select=function), "

@@ -23,8 +23,6 @@ from typing import Any, NoReturn
 
 import numpy as np
 
-from weir._protocol import semantics
-
 ALIGN = 16
 _SPARSE = ("sparse_coo", "sparse_csr", "sparse_csc")
 
@@ -56,13 +54,12 @@ def _name_dict_type(value: Any) -> str | None:
     return type(value).__name__ if type(value) in (Counter, OrderedDict) else None
 
 
-def encode(state: Any, name: str = "client.state", rules: int = semantics.NEWEST) -> bytes:
+def encode(state: Any, name: str = "client.state") -> bytes:
     """Serialises a state to bytes.
 
     Args:
         state: The client's state.
         name: What error messages call the state.
-        rules: The run's semantics version.
 
     """
     chunks: list[Any] = []  # arrays as they are: they are copied once, at the end
@@ -82,7 +79,7 @@ def encode(state: Any, name: str = "client.state", rules: int = semantics.NEWEST
             keys = [_plain_key(key, where) for key in value]
             pairs = zip(keys, value.values(), strict=True)
             entries = [[k, put(v, f"{where}[{k!r}]")] for k, v in pairs]
-            kind = _name_dict_type(value) if rules in semantics.DICT_TYPES else None
+            kind = _name_dict_type(value)
             return {"mapping": [kind, entries]} if kind else {"dict": entries}
         if isinstance(value, (list, tuple)):
             items = [put(v, f"{where}[{i}]") for i, v in enumerate(value)]

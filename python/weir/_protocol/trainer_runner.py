@@ -40,14 +40,11 @@ class Worker:
         """Further fields of the `describe` message."""
         self.run = run
         self._trainer = trainer
-        self._rules = rules
-        self._client_type = IntegerClient if rules in semantics.VALUES_OF_020 else WorkingClient
         self._noise = NoiseGuard(run.kind)
         self._evaluate_takes_version = "version" in inspect.signature(trainer.evaluate).parameters
         self._validate_takes_version = "version" in inspect.signature(trainer.validate).parameters
         seed_everything(run.seed)
-        if rules in semantics.SEEDED_CUDA:
-            queue_cuda_seed(run.seed)
+        queue_cuda_seed(run.seed)
         trainer.setup(run)
         self.privacy = PrivacyGuard(trainer, run.kind) if private else None
         if trainer._has_open_metrics:
@@ -71,7 +68,7 @@ class Worker:
             kept: The client's encoded state; empty if it has none.
 
         """
-        client = self._client_type(round.client, state_codec.decode(kept) if kept else {})
+        client = WorkingClient(round.client, state_codec.decode(kept) if kept else {})
         seed_everything(round.seed)
         self._noise.begin_round()
         if self.privacy is None:
@@ -82,7 +79,7 @@ class Worker:
         if not isinstance(report, Report):
             raise TypeError(f"work returned {report!r}: return weir.Report(loss=..., samples=...)")
         check_round_metrics(report.metrics, "work")
-        return report, state_codec.encode(client.state, rules=self._rules) if client.state else b""
+        return report, state_codec.encode(client.state) if client.state else b""
 
     def evaluate(self, slot: Any, version: int = 0) -> dict[str, float | None]:
         """Measures the model in the slot.

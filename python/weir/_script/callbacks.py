@@ -8,28 +8,12 @@ from typing import Any
 
 from weir._protocol import semantics
 from weir._protocol.notices import warn
-from weir._script import stages, stages040
+from weir._script import stage_names, stages
 from weir._script.validation import name_metric
 from weir.joined import Joined
 
 Validation = Callable[[], tuple[Mapping[str, Any], int]]
 """Runs a library's validation, and returns its metrics and the number of samples."""
-
-
-def choose_validation(
-    run: Joined, current: Callable[..., Any], of_040: Callable[..., Any]
-) -> Callable[..., Any]:
-    """Returns a library's validation as the run's rules have it.
-
-    Args:
-        run: The script's run.
-        current: The function of `validation`.
-        of_040: Its counterpart in `validation040`.
-
-    """
-    if run._rules in semantics.KEPT_RECORDS:
-        return lambda *args: current(*args, run._job.ranks)
-    return current if run._rules in semantics.LIBRARY_VALIDATION else of_040
 
 
 def add_default_evaluation(
@@ -85,11 +69,8 @@ def should_finish(run: Joined, trainer: Any, finishes: bool | None) -> bool:
     """
     if finishes is not None:
         return finishes
-    if run._rules not in semantics.FINISHING_SCRIPTS or run._ending.is_watched:
+    if run._ending.is_watched:
         return False
-    if run._rules not in semantics.TRACED_STAGES:
-        return not stages040.will_train_again()
-    if_unsure = run._rules in semantics.STAGES_BY_NAME and stages040.will_train_again()
-    is_last_stage = not stages.will_train_again(trainer, if_unsure=if_unsure)
+    is_last_stage = not stages.will_train_again(trainer, if_unsure=stage_names.will_train_again())
     run._ending.is_inferred |= is_last_stage and not run._ending.is_over
     return is_last_stage

@@ -7,7 +7,6 @@ import sys
 from types import TracebackType
 from typing import Any
 
-from weir._protocol import semantics
 from weir._protocol.connection import Connection, explain_error
 from weir._protocol.launch import report_failure, report_refusal
 from weir._protocol.notices import UnsupportedError, warn
@@ -24,20 +23,18 @@ class ExitHandler:
         self._exit_status = ExitStatus()
         self._has_failed = self._is_unlimited = False
         self._rounds: Any = None  # a `Rounds`, or a prepared script's `Timeline`
-        self._rules = semantics.NEWEST
         sys.excepthook = self._report_exception
         atexit.register(self._end_script)
 
-    def watch_rounds(self, rounds: Any, rules: int, *, is_unlimited: bool) -> None:
+    def watch_rounds(self, rounds: Any, *, is_unlimited: bool) -> None:
         """Lets an exit end the client's part, once the script has attached its model.
 
         Args:
             rounds: The script's rounds.
-            rules: The run's semantics version.
             is_unlimited: Whether the run has no stop condition.
 
         """
-        self._rounds, self._rules, self._is_unlimited = rounds, rules, is_unlimited
+        self._rounds, self._is_unlimited = rounds, is_unlimited
 
     def _report_exception(
         self, kind: type[BaseException], error: BaseException, stack: TracebackType | None
@@ -69,10 +66,10 @@ class ExitHandler:
                 self._report_error(status.cause)
                 self._has_failed = True
                 return
-            if self._rounds is None or self._rules not in semantics.FINISHING_SCRIPTS:
+            if self._rounds is None:
                 has_ended_early = True
                 raise RuntimeError("the script has ended before the run: train until run.over")
-            if self._rules in semantics.RESTARTED_SCRIPTS and self._is_exit_an_interruption():
+            if self._is_exit_an_interruption():
                 has_ended_early = True
                 raise RuntimeError(
                     "the script has ended before the run: train until run.over, "

@@ -48,7 +48,7 @@ class Job:
 
     @property
     def default_keep(self) -> list[Any] | None:
-        """The callbacks' `keep`. Scripts without a launcher behave as in the releases before it."""
+        """The callbacks' `keep`. A launcher's job restarts as a whole, so it keeps its state."""
         return [] if self.launch.has_launcher else None
 
     def expect_ranks(self, count: int) -> None:
@@ -56,7 +56,7 @@ class Job:
         if count > 1:
             self.launch = Launch(self.launch.rank, count, has_launcher=True)
 
-    def join_ranks(self, model: Any, rules: int) -> None:
+    def join_ranks(self, model: Any) -> None:
         """Makes one client of all ranks, if this process is one of several or has shards."""
         from weir._torch.parallel import is_distributed, require_data_parallelism
 
@@ -80,8 +80,6 @@ class Job:
                 f"rank {distributed.get_rank()} of the process group is the launcher's rank 0: "
                 "give init_process_group the launcher's ranks"
             )
-        if rules not in semantics.RANKS:
-            raise UnsupportedError("several ranks need a run that weir 0.3.0 or later has begun")
         require_data_parallelism(model, distributed.get_world_size())
         self.ranks = group = Group()
         if self._watchdog is not None:

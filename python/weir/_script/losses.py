@@ -6,7 +6,6 @@ import math
 from collections.abc import Mapping
 from typing import Any
 
-from weir._protocol import semantics
 from weir.trainer import Report
 
 _MAX_PENDING = 1024  # losses buffered on their device before a synchronising read
@@ -56,31 +55,15 @@ class Losses:
         self._pending.clear()
 
 
-class NarrowLosses(Losses):
-    """Sums losses in their own dtype, for runs of 0.2.0 whose client selection may depend on it."""
-
-    def add(self, loss: Any, samples: int) -> None:
-        """Records the mean loss of a batch.
-
-        Args:
-            loss: The mean loss, as a number or a tensor.
-            samples: Number of samples that the loss averages over.
-
-        """
-        self._sum += samples * (loss.detach() if hasattr(loss, "detach") else loss)
-        self._samples += samples
-
-
 class RoundReport:
     """Collects what a script logs and reports during a round."""
 
-    def __init__(self, rules: int) -> None:
-        self._is_wide = rules in semantics.WIDE_LOSSES
+    def __init__(self) -> None:
         self.reset()
 
     def reset(self) -> None:
         """Begins a round."""
-        self.losses = Losses() if self._is_wide else NarrowLosses()
+        self.losses = Losses()
         self.report = Report(None, 0)
 
     def add_values(
@@ -99,5 +82,4 @@ class RoundReport:
     def detach_loss(self, loss: Any) -> Any:
         """Returns a loss without its graph, in a type in which a callback may add it up."""
         loss = loss.detach()
-        widens = self._is_wide and loss.element_size() < 4
-        return loss.float() if widens else loss
+        return loss.float() if loss.element_size() < 4 else loss

@@ -13,7 +13,6 @@ from torch.optim.optimizer import (
     register_optimizer_step_pre_hook,
 )
 
-from weir._protocol import semantics
 from weir._protocol.checks import check
 from weir._protocol.notices import UnsupportedError, warn
 from weir._script.master_weights import HeldWeights
@@ -62,9 +61,8 @@ class Optimizers:
         self._is_in_step = False  # of the attached optimiser, which may step inner ones
         self.held_weights = HeldWeights()
         """The weights that the optimisers hold themselves."""
-        if module.follows:
-            register_optimizer_step_pre_hook(self._before_step)
-            register_optimizer_step_post_hook(self._after_other_step)
+        register_optimizer_step_pre_hook(self._before_step)
+        register_optimizer_step_post_hook(self._after_other_step)
 
     def attach(self, optimizer: Any) -> None:
         """Counts the steps of this optimiser from now on.
@@ -144,9 +142,6 @@ class Optimizers:
         self.steps, self._is_in_step = self.steps + 1, False
         self.total_steps += 1
         self.held_weights.record_step(self._attached)
-        if not self._module.follows:
-            self._stepped()
-            return
         self._schedule.undo()
         self._substitute_steps = self._foreign_steps = 0
         self._maybe_end_iteration(self._attached)
@@ -272,19 +267,15 @@ class Schedule:
     Between steps the rates are the script's own, so its schedulers work as they do without weir.
     """
 
-    def __init__(
-        self, local: Mapping[str, Any], applies: bool | None = None, rules: int = semantics.NEWEST
-    ) -> None:
+    def __init__(self, local: Mapping[str, Any], applies: bool | None = None) -> None:
         """Creates the schedule.
 
         Args:
             local: The config's `local` section.
             applies: Whether weir scales the rates; None if the script has not said.
-            rules: The run's semantics version.
 
         """
         self._applies = applies
-        self._knows_schedulers = rules in semantics.SCHEDULERS_KEEP_SCHEDULE
         self._warned = False
         self.local = Settings(local)
         """The config's `local` section, with this round's learning rate as `lr`."""
@@ -346,8 +337,6 @@ class Schedule:
         rate, first_rate = group["lr"], self._first_rates.get(key)
         if not self.local.lr_was_read or rate == first_rate:
             return True
-        if not self._knows_schedulers:
-            return False
         scheduled = [dict.get(self.local, "lr", 0.0), self.factor * (first_rate or 0)]
         is_scheduled = any(math.isclose(rate, s, rel_tol=1e-6) for s in scheduled)
         has_scheduler = "initial_lr" in group  # every torch scheduler sets it

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from weir._protocol import semantics
 from weir._protocol.budget import RoundBudget
 from weir._script.schedulers import FollowingScheduler, follow_together
 
@@ -26,14 +25,9 @@ class Progress:
         """The share of the budget that is spent before the step."""
         return None if self.budget is None else float(self.budget.locate_step(self.step))
 
-    def follow(self, lengths: Mapping[Any, Any], rules: int) -> None:
+    def follow(self, lengths: Mapping[Any, Any]) -> None:
         """Replaces the schedulers that follow the budget."""
-        if rules in semantics.JOINT_SCHEDULERS:
-            self.schedulers = follow_together(lengths)
-        else:
-            self.schedulers = [
-                FollowingScheduler(s, length, finds_wrapped=False) for s, length in lengths.items()
-            ]
+        self.schedulers = follow_together(lengths)
         self.place_schedulers()
 
     def begin_round(self, work: Mapping[str, Any], step: int) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from weir._protocol import semantics
 from weir._protocol.budget import RoundBudget
 from weir._protocol.checks import check
 from weir._protocol.connection import Connection, stated_size
@@ -33,7 +32,6 @@ class RoundOptions(NamedTuple):
     """What the config and the script's `attach` say about rounds."""
 
     client: int
-    rules: int
     local: Mapping[str, Any]
     fixed_steps: int | None
     count_samples: Callable[[], int] | None
@@ -68,9 +66,9 @@ class Rounds:
         """The number of the present round."""
         self.has_finished = False
         """Whether the client has no steps left."""
-        self.schedule = Schedule(options.local, options.apply_schedule, options.rules)
+        self.schedule = Schedule(options.local, options.apply_schedule)
         self.progress = Progress(options.budget)
-        self._options, self._rules = options, options.rules
+        self._options = options
         self._connection, self._requests, self._evaluator = connection, requests, evaluator
         self._ending, self._report, self._unread = ending, report, unread
         self._ranks, self._module = evaluator.ranks, evaluator.module
@@ -245,8 +243,7 @@ class Rounds:
         self._exchange.send_update(report, state, **more)
 
     def _find_held_weights(self) -> None:
-        if self._rules in semantics.WHOLE_TRAINING_STATE:
-            self._optimizers.held_weights.end_round(self._optimizers.list_active())
+        self._optimizers.held_weights.end_round(self._optimizers.list_active())
 
     def _require_kept_optimizers(self) -> None:
         if self._kept is None:
@@ -273,7 +270,7 @@ class Rounds:
         self._exchange.load_version()
         is_restored = False
         if self._kept is not None:
-            if self.number == 0 and self._rules in semantics.SAVED_INITIAL_STATE:
+            if self.number == 0:
                 self._kept.prepare_first_round(state)
             is_restored = self._kept.restore(state, message.get("retain") or [])
         elif self.number == 0 and self._connection.wire is not None:
@@ -314,8 +311,7 @@ class Rounds:
     def _seed_steps(self, seed: int, lr: float | None) -> None:
         """Sets the random generators and the scheduled learning rate for the next steps."""
         self._exchange.begin_steps(seed)
-        if self._rules in semantics.SCHEDULED_SCRIPTS:
-            self.schedule.begin_round(lr)
+        self.schedule.begin_round(lr)
 
     def _reset_round(self) -> None:
         self._optimizers.steps = 0

@@ -50,8 +50,6 @@ class FollowingScheduler:
         scheduler: Any,
         length: int | StepCalls,
         others: Mapping[Any, int | StepCalls] | None = None,
-        *,
-        finds_wrapped: bool = True,
     ) -> None:
         """Checks the schedulers, and takes their first snapshot.
 
@@ -59,7 +57,6 @@ class FollowingScheduler:
             scheduler: The torch scheduler.
             length: The number of its steps in the whole schedule.
             others: Further schedulers of the same optimiser, with their lengths.
-            finds_wrapped: Whether a scheduler that a script's own class steps follows too.
 
         """
         lengths = {scheduler: length, **(others or {})}
@@ -71,8 +68,7 @@ class FollowingScheduler:
         # A script steps the scheduler of its epochs after that of its steps.
         by_length = sorted(lengths, key=lambda s: -_count_positions(lengths[s]))
         self._counters = {s: _make_counter(lengths[s], self.length) for s in by_length}
-        list_parts = _list_all_parts if finds_wrapped else _list_parts
-        self._parts = [part for s in lengths for part in list_parts(s)]
+        self._parts = [part for s in lengths for part in _list_all_parts(s)]
         self._keys = set(_RATE_KEYS)  # the optimiser's settings that belong to the schedulers
         self._has_warned = False
         self._own_rates: tuple[int, list[float]] | None = None  # the script's, and their position

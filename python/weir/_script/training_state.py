@@ -15,6 +15,7 @@ import shutil
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from types import SimpleNamespace
 from typing import IO, Any
 
 import torch
@@ -34,12 +35,21 @@ _INITIAL = ""  # the name of the state before the first round
 _SAVED_INITIAL = f"{_PREFIX}0"  # the folder of that state
 _UNSAVED = None  # the name of a state that has no files
 
+SavedState = tuple[str, Any]
+"""The name of an object's type, and its state."""
+Conversion = Callable[[list[SavedState], Sequence[Any]], list[SavedState]]
+
 
 class Kept:
     """The objects whose state survives restarts. All ranks call its methods in the same order."""
 
     def __init__(
-        self, ranks: Ranks, module: Module, optimizers: list[Any], keep: Sequence[Any]
+        self,
+        ranks: Ranks,
+        module: Module,
+        optimizers: list[Any],
+        keep: Sequence[Any],
+        convert: Conversion = lambda saved, _: saved,
     ) -> None:
         """Checks the objects.
 
@@ -48,10 +58,10 @@ class Kept:
             module: The synchronised module.
             optimizers: The torch optimisers.
             keep: The other objects.
+            convert: Makes the states that an earlier release has saved fit the objects.
 
         """
-        if not os.environ.get("WEIR_KEEP"):
-            raise UnsupportedError("keep needs the program weir 0.3.0 or later")
+        self._convert = convert
         self._folder = Path(os.environ["WEIR_KEEP"])
         self._ranks = ranks
         self._module = module
@@ -236,7 +246,8 @@ class Kept:
             ):
                 item.state.clear()
         try:
-            content = torch.load(file, weights_only=False)  # only this script writes such files
+            # Only this script writes such files.
+            content = torch.load(file, pickle_module=_PICKLE_MODULE, weights_only=False)
         except Exception as error:
             raise UnsupportedError(f"{where} is unreadable. {_DISCARD_ADVICE} ({error})") from error
         objects = self.objects + self._internal
@@ -245,13 +256,15 @@ class Kept:
                 f"{where} has the state of {content['ranks']} ranks, but the job has "
                 f"{self._ranks.count}: start it with as many as before. {_DISCARD_ADVICE}"
             )
-        if content["types"] != (types := [type(x).__name__ for x in objects]):
+        content = _map_leaves(content, self._from_shard)
+        states = self._convert(list(zip(content["types"], content["states"], strict=True)), objects)
+        saved_types = [name for name, _ in states]
+        if saved_types != (types := [type(x).__name__ for x in objects]):
             raise UnsupportedError(
-                f"{where} has the state of {', '.join(content['types'])}, but the script keeps "
+                f"{where} has the state of {', '.join(saved_types)}, but the script keeps "
                 f"{', '.join(types)}. {_DISCARD_ADVICE}"
             )
-        content = _map_leaves(content, self._from_shard)
-        for item, saved in zip(objects, content["states"], strict=True):
+        for item, (_, saved) in zip(objects, states, strict=True):
             _find_shard(item).load_state_dict(saved)
             if _find_shard(item) is not item:  # it passes its own settings on at every step
                 item._sync_param_groups(item.optim.param_groups, item.param_groups)
@@ -326,6 +339,17 @@ class _Shard:
     placements: tuple[Any, ...]
     shape: torch.Size
     stride: tuple[int, ...]
+
+
+class _Unpickler(pickle.Unpickler):
+    """Finds `_Shard` under any module of this package, since a stored file names an old one."""
+
+    def find_class(self, module: str, name: str) -> Any:
+        is_shard = module.startswith("weir.") and name == _Shard.__name__
+        return _Shard if is_shard else super().find_class(module, name)
+
+
+_PICKLE_MODULE = SimpleNamespace(__name__=pickle.__name__, Unpickler=_Unpickler)
 
 
 def _to_shard(value: Any) -> Any:

@@ -32,7 +32,7 @@ _UNRESTORED = ("model", "model_wrapped", "train_dataset", "eval_dataset", "_eval
 
 
 @contextmanager
-def _undo_unless_saved(ranks: Ranks | None, *roots: Any) -> Iterator[ExitStack]:
+def _undo_unless_saved(ranks: Ranks, *roots: Any) -> Iterator[ExitStack]:
     """Undoes a validation's changes to the script's objects, unless it has written a file.
 
     A file cannot be undone, and attributes such as the best loss so far must agree with it. All
@@ -40,26 +40,19 @@ def _undo_unless_saved(ranks: Ranks | None, *roots: Any) -> Iterator[ExitStack]:
     """
     with undo_changes(*roots) as keep_changes, ExitStack() as undo, watch_files() as has_written:
         yield undo
-        if ranks is not None and any(ranks.gather(has_written())):
+        if any(ranks.gather(has_written())):
             keep_changes()
             undo.pop_all()
 
 
 def validate_transformers(
-    trainer: Any,
-    ranks: Ranks | None = None,
-    *,
-    runs_log: bool = False,
-    runs_own_log: bool = False,
-    needed: Collection[str] = (),
+    trainer: Any, ranks: Ranks, *, needed: Collection[str] = ()
 ) -> tuple[dict[str, Any], int]:
     """Returns the metrics of `trainer.evaluate()` without their prefix, and the number of samples.
 
     Args:
         trainer: The `transformers.Trainer`. It logs nothing, and calls none of its callbacks.
-        ranks: The client's ranks. Without them all attributes are restored, as in 0.5.0.
-        runs_log: Whether a library's method `log` runs, in which TRL adds its metrics.
-        runs_own_log: Whether the script's own `log` runs in every validation, as in 0.7.0.
+        ranks: The client's ranks.
         needed: The metrics that the script declares, or that the config names.
 
     """
@@ -73,7 +66,7 @@ def validate_transformers(
         return trainer.control
 
     def log_copy(logs: dict[str, Any], *args: Any, **named: Any) -> None:
-        if library_log is not None:
+        if library_log is not None:  # TRL adds its metrics there
             library_log(trainer, edited := dict(logs), *args, **named)
             logged.update(edited)
         calls_of_log.append((dict(logs), args, named))
@@ -85,12 +78,10 @@ def validate_transformers(
         return output
 
     own = [value for name, value in vars(trainer).items() if name not in _UNRESTORED]
-    log = log_copy if runs_log else _do_nothing
     with (
         undo_changes(trainer.state, trainer.control, trainer.args),
         _undo_unless_saved(ranks, *own) as undo,
-        replace_attributes(trainer, evaluation_loop=run_counted_loop),
-        replace_attributes(trainer, log=own_log if runs_own_log else log),
+        replace_attributes(trainer, evaluation_loop=run_counted_loop, log=log_copy),
         replace_attributes(trainer.callback_handler, call_event=skip_callbacks),
     ):
         undo.callback(vars(trainer).update, _list_scalars(trainer))
@@ -103,11 +94,7 @@ def validate_transformers(
                 logged.update(logs)
         elif calls_of_log and getattr(own_log, "__func__", own_log) is not library_log:
             _warn_of_skipped_log()
-    metrics = {
-        name.removeprefix("eval_"): value
-        for name, value in (logged | measured).items()
-        if not _COST_METRIC.search(name) and not (runs_log and name in _PROGRESS_COUNTERS)
-    }
+    metrics = select_model_metrics(logged | measured)
     return metrics, samples or int(bool(metrics))  # a subclass may have a loop of its own
 
 
@@ -191,9 +178,7 @@ def find_validation_data(trainer: Any) -> Any:
     return source.dataloader() if validates and source.is_defined() else None
 
 
-def validate_lightning(
-    trainer: Any, loaders: Any, ranks: Ranks | None = None
-) -> tuple[dict[str, Any], int]:
+def validate_lightning(trainer: Any, loaders: Any, ranks: Ranks) -> tuple[dict[str, Any], int]:
     """Returns what the module logs in a validation epoch, and the number of samples.
 
     `Trainer.validate` would tear down the running `fit`, so this runs a second instance of the loop
@@ -202,7 +187,7 @@ def validate_lightning(
     Args:
         trainer: The Lightning trainer.
         loaders: A data loader, or several.
-        ranks: The client's ranks. Without them all attributes are restored, as in 0.5.0.
+        ranks: The client's ranks.
 
     """
     epoch_loop = trainer.fit_loop.epoch_loop

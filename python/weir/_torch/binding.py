@@ -10,9 +10,8 @@ import torch
 from numpy.typing import NDArray
 
 from weir._protocol import semantics
-from weir._protocol.checks import check
 from weir._protocol.layout import Layout
-from weir._protocol.notices import UnsupportedError, warn
+from weir._protocol.notices import UnsupportedError
 from weir._torch.change_detection import Constants
 from weir._torch.fresh_evaluation import UnsavedState
 from weir._torch.frozen_tensors import FrozenTensors
@@ -34,8 +33,7 @@ class Module:
     """A torch module whose trained parameters and floating-point buffers are synchronised.
 
     After user code has run, `follow` looks the tensors up again by name, and `verify` rejects
-    changes that the saved model would miss. Runs with an earlier semantics version keep using the
-    original tensor objects.
+    changes that the saved model would miss.
     """
 
     def __init__(
@@ -61,10 +59,8 @@ class Module:
             stored: Locations of the tensors in `problem.start`, if it is set.
 
         """
-        self.follows = rules in semantics.TRACKED_TENSORS
         self.index = Index(module)
         self._resets = resets
-        self._warned = False
         self._roles: dict[Bound, Role] = {
             Bound(name, self.index.paths[id(tensor)], tensor, tensor.data): role
             for name, tensor, role in assign_roles(self.index, buffers, statistics, rules)
@@ -84,12 +80,8 @@ class Module:
         reset = self._select("reset")
         self._generators = [b for b in reset if b.name.endswith("/seed_generator_state")]
         self.unsaved = UnsavedState([b for b in reset if self._is_counter(b)])
-        self.counters = self.unsaved  # its name in 0.3.0
         self.frozen = FrozenTensors(
-            Constants(self._select("constant") if self.follows else [], resets=resets),
-            self.unsaved,
-            self.travelling,
-            restores=rules in semantics.RESTORED_TENSORS,
+            Constants(self._select("constant"), resets=resets), self.unsaved, self.travelling
         )
         self.frozen.copy_initial_values(self.index)
 
@@ -157,10 +149,8 @@ class Module:
         for bound, lent, view in zip(self.travelling, self._uses_shared_memory, slot, strict=True):
             if lent:
                 bound.tensor.data = view
-            elif self.follows:
-                self._write(bound, view)
             else:
-                bound.tensor.detach().copy_(view)
+                self._write(bound, view)
 
     def store(self, slot: list[torch.Tensor]) -> None:
         """Writes the trained model into the slot that holds its starting point.
@@ -189,10 +179,7 @@ class Module:
 
         """
         for bound, initial in self._initial_buffers.items():
-            if self.follows:
-                self._write(bound, values.get(bound.name, initial))
-            else:
-                bound.tensor.detach().copy_(values.get(bound.name, initial))
+            self._write(bound, values.get(bound.name, initial))
         for bound, initial in self.frozen.changed.items():
             bound.reset()
             bound.own.copy_(initial)
@@ -207,18 +194,14 @@ class Module:
         for bound in self._generators:
             bound.tensor.detach()[0].add_(seed % 2**30)
 
-    def follow(self, model: Any, *, always: bool = False) -> None:
+    def follow(self, model: Any) -> None:
         """Rebinds the tensors by name if any object in the model has been replaced.
 
         Args:
             model: The torch module.
-            always: Whether to rebind in runs with an earlier semantics version too.
 
         """
         if self.index.is_current(model):
-            return
-        if not (self.follows or always):
-            self._warn_if_replaced(model)
             return
         if not isinstance(model, torch.nn.Module):
             raise UnsupportedError(
@@ -236,7 +219,7 @@ class Module:
         self.unsaved.added = {
             path: p
             for path, p in self.index.places.items()
-            if self.follows and id(p.tensor) not in known and p.is_saved
+            if id(p.tensor) not in known and p.is_saved
         }
 
     def continue_in(self, model: torch.nn.Module) -> None:
@@ -246,9 +229,9 @@ class Module:
             model: The torch module.
 
         """
-        self.follow(self.index.model, always=True)
+        self.follow(self.index.model)
         before = [bound.tensor.detach() for bound in self.travelling]
-        self.follow(model, always=True)
+        self.follow(model)
         for bound, values in zip(self.travelling, before, strict=True):
             if bound.tensor.data_ptr() != values.data_ptr():
                 bound.own = bound.tensor.data
@@ -284,15 +267,13 @@ class Module:
 
     def _store_tensor(self, bound: Bound, tensor: torch.Tensor, view: torch.Tensor) -> None:
         """Writes a trained tensor, or a shard of it, over its starting point."""
-        low = tensor.dtype
-        if self.follows:
-            _check_shape(bound.name, tensor.shape, view.shape)
-            low = min(low, bound.own.dtype, key=lambda dtype: dtype.itemsize)
+        _check_shape(bound.name, tensor.shape, view.shape)
+        low = min(tensor.dtype, bound.own.dtype, key=lambda dtype: dtype.itemsize)
         if low.itemsize >= view.dtype.itemsize:
             view.copy_(tensor)
             return
         # Training started from rounded weights. The rounding error must not enter the update.
-        if self.follows and self._roles[bound] == "mean":  # a variance stays positive
+        if self._roles[bound] == "mean":  # a variance stays positive
             trained, rounded = tensor.to(view), view.to(low).to(view.dtype)
             view.copy_(torch.where(trained == rounded, view, trained))
         else:
@@ -334,14 +315,13 @@ class Module:
     def _is_counter(self, bound: Bound) -> bool:
         """Returns whether a buffer is a saved integer that may matter. BatchNorm's never does."""
         return (
-            self.follows
-            and self._was_saved(bound)
+            self._was_saved(bound)
             and bound not in self._generators
             and not bound.name.endswith("num_batches_tracked")
         )
 
     def _write(self, bound: Bound, values: torch.Tensor) -> None:
-        if self._resets or not self.follows:
+        if self._resets:
             bound.reset()
         else:
             bound.own = bound.tensor.data
@@ -385,22 +365,6 @@ class Module:
         del self._roles[bound]
         self._initial_buffers.pop(bound, None)
         self.frozen.forget(bound)
-
-    @check
-    def _warn_if_replaced(self, model: Any) -> None:
-        if self._warned or not isinstance(model, torch.nn.Module):
-            return
-        self.index = Index(model)
-        for bound in self.travelling:
-            if id(bound.tensor) not in self.index.paths:
-                self._warned = True
-                warn(
-                    "tensor_replaced",
-                    f"{bound.name} was replaced, and the saved model will lack its changes: this "
-                    "run began with an earlier weir version. Start a new run with the current one",
-                    bound.name,
-                )
-                return
 
 
 def _check_shape(name: str, now: torch.Size, before: torch.Size) -> None:

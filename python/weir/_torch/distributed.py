@@ -88,16 +88,15 @@ class DistributedModule(Module):
         self._require_equal_replicas()
         self._collect(slot, self._store_tensor)
 
-    def follow(self, model: Any, *, always: bool = False) -> None:
+    def follow(self, model: Any) -> None:
         """Rebinds the tensors by name if any object in the model has been replaced.
 
         Args:
             model: The torch module.
-            always: Whether to rebind in runs with an earlier semantics version too.
 
         """
         reshard(model)
-        super().follow(model, always=always)
+        super().follow(model)
 
     def _find_shareable(self, dtype: str) -> list[bool]:
         return [False] * len(self.travelling)

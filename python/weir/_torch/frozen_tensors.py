@@ -28,20 +28,16 @@ _MAX_SPECULATIVE_COPY_BYTES = 64 << 20
 class FrozenTensors:
     """The tensors of a model that are neither synchronised nor reset from the start."""
 
-    def __init__(
-        self, constants: Constants, unsaved: UnsavedState, trained: list[Bound], *, restores: bool
-    ) -> None:
+    def __init__(self, constants: Constants, unsaved: UnsavedState, trained: list[Bound]) -> None:
         """Starts without copies: see `copy_initial_values`.
 
         Args:
             constants: Detects changes to the frozen tensors.
             unsaved: Checks whether evaluations depend on a change.
             trained: The synchronised tensors.
-            restores: Whether harmless changes are accepted. Runs of 0.3.0 refuse them.
 
         """
         self._constants, self._unsaved, self._trained = constants, unsaved, trained
-        self._restores = restores
         self._copies: dict[Bound, torch.Tensor] = {}
         self._expects_changes = False
         self._uncopied: list[Bound] = []  # changed, and kept in client.state
@@ -65,8 +61,6 @@ class FrozenTensors:
             index: The index of the model's tensors.
 
         """
-        if not self._restores:
-            return
         places = {b: b.locate(index)[0] for b in self._constants.watched}
         # A saved buffer is frozen only because it cannot be averaged, so its changes are training.
         candidates = [b for b, p in places.items() if p.is_parameter or not p.is_saved]
@@ -137,11 +131,11 @@ class FrozenTensors:
 
     def _verify_additions(self, added: Mapping[str, Place], state: Any) -> None:
         for name, place in added.items():
-            if name in self.personal and (state is not None or self._restores):
+            if name in self.personal:
                 continue
             if is_in_state(place.tensor, state):
                 self.personal.add(name)
-            elif not self._restores or _is_trained(place.tensor):
+            elif _is_trained(place.tensor):
                 raise UnsupportedError(explain_addition(name))
             else:
                 self._warn_once(

@@ -9,7 +9,6 @@ from typing import Any
 
 import torch
 
-from weir._protocol import semantics
 from weir._protocol.array_model import read_statistics
 from weir._protocol.notices import warn
 from weir._protocol.seeds import seed_everything
@@ -18,8 +17,6 @@ from weir._torch.pretrained import export_model, find_exportable
 from weir._torch.tensors import Index, bare
 from weir._torch.warm_start import Stored
 from weir.trainer import Client, Report, Round, Trainer
-
-__all__ = ["Module", "TorchModel", "bare"]
 
 _BUFFERS_KEY = "weir.buffers"  # the key in a client's state
 _MAX_FLOAT16 = 65504  # the largest float16: weights beyond it have diverged
@@ -60,10 +57,7 @@ class TorchModel:
             rules=rules,
             stored=stored,
         )
-        self._validates_with_buffers = rules in semantics.VALIDATION_BUFFERS
-        training = {m: m.training for m in module.modules()}
-        if rules in semantics.TRAIN_MODE:
-            training = dict(modes(module))
+        training = dict(modes(module))
         self._training = {path: training[m] for path, m in self._module.index.modules}
         self._cache_modules(self._module.index)
         self.layout = self._module.layout
@@ -130,8 +124,7 @@ class TorchModel:
             again.state = dict(client.state)
             return self._trainer.validate(again, **more)
 
-        buffers = own if self._validates_with_buffers else {}
-        answer = self._measure(slot, buffers, validate, self._module.frozen.personal)
+        answer = self._measure(slot, own, validate, self._module.frozen.personal)
         self._module.verify(client.state)
         return answer
 
@@ -154,7 +147,7 @@ class TorchModel:
         GradScaler skips a batch that overflows, whose loss still spoils the trainer's mean.
         """
         trained = (v for t, v in zip(self.layout.tensors, slot, strict=True) if t.role == "param")
-        if not self._module.follows or not all((v.abs() <= _MAX_FLOAT16).all() for v in trained):
+        if not all((v.abs() <= _MAX_FLOAT16).all() for v in trained):
             return report
         if not self._warned:
             self._warned = True
@@ -192,7 +185,7 @@ class TorchModel:
         model = self._trainer.model
         # Avoid bare() where possible: looking up a missing attribute of a module is slow.
         self._module.follow(model if model is self._index.model else bare(model))
-        if self._module.follows and self._module.index is not self._index:
+        if self._module.index is not self._index:
             self._cache_modules(self._module.index)
 
     def _cache_modules(self, index: Index) -> None:

@@ -1,4 +1,4 @@
-"""Guesses from the names in a script whether it will train again, for runs that 0.4.0 began."""
+"""Guesses from the names in a script whether it will train again, where `stages` cannot tell."""
 
 from __future__ import annotations
 
