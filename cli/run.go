@@ -122,6 +122,9 @@ func (c *runCmd) writeConfig(dir string, s runSections) (string, error) {
 	}
 	if s.count > 1 && (s.isCompressed || c.setsCompression()) {
 		compression := maps.Clone(twoBitCompression)
+		if c.setsCompression() {
+			compression = maps.Clone(sparseCompression)
+		}
 		if s.minCompressedParameters > 0 {
 			compression["min_parameters"] = s.minCompressedParameters
 		}

@@ -12,8 +12,11 @@ import (
 	"weir/compress"
 )
 
-// twoBitCompression is the section compress of shared-data.yaml, with versions that are not rounded.
-var twoBitCompression = map[string]any{
+// twoBitCompression sends about two bits for each parameter, with error feedback in both directions.
+var twoBitCompression = map[string]any{"kind": "lloyd", "feedback": "ec", "down": map[string]any{"kind": "lloyd"}}
+
+// sparseCompression is what the user's own keys of compress change. Unlike twoBitCompression, it has a density to set.
+var sparseCompression = map[string]any{
 	"kind": "topk", "density": 0.5, "values": "int2", "feedback": "ec",
 	"down": map[string]any{"kind": "topk", "density": 0.5, "values": "int2"},
 }
@@ -37,7 +40,7 @@ type compressionChoice struct {
 	round          time.Duration // of training; 0 if unknown
 }
 
-// setsCompression reports whether the user has set a key of compress. Such a key changes twoBitCompression.
+// setsCompression reports whether the user has set a key of compress.
 func (c *runCmd) setsCompression() bool {
 	return slices.ContainsFunc(c.Set, func(set string) bool { return strings.HasPrefix(strings.TrimSpace(set), "compress") })
 }
@@ -79,7 +82,7 @@ func (c compressionChoice) explain() string {
 func measureEncoding() float64 {
 	const dim, trials = 1 << 18, 3
 	cfg := compress.DefaultConfig()
-	cfg.Compressor, cfg.Feedback = compress.TopK{Share: compress.Share{Density: 0.5, Values: compress.Int2}}, compress.EC{Beta: 1}
+	cfg.Compressor, cfg.Feedback = compress.Lloyd{}, compress.EC{Beta: 1}
 	codec, err := compress.NewCodec[float32](cfg, dim, 1)
 	if err != nil {
 		return 0

@@ -82,7 +82,7 @@ func CompleteRound[T vec.Float](r Rules, codec *compress.Codec[T], round *proble
 func Validate[T vec.Float](report *problem.Report, m *compress.Memory[T], delta []T) error {
 	norm := math.Sqrt(vec.Norm2(delta))
 	if m != nil {
-		norm += math.Sqrt(vec.Norm2(m.Owed())) + math.Sqrt(vec.Norm2(m.Estimate()))
+		norm += m.MeasureNorms()
 	}
 	const headroom = 4 // for what the encoding itself adds
 	for _, v := range []float64{report.Loss, report.RMS, float64(T(headroom * norm * norm))} {

@@ -20,7 +20,7 @@ func everyConfig(do func(name string, set func(*flatConfig))) {
 	for _, kind := range Compressors.Names() {
 		values := valueNames[1:]
 		switch kind {
-		case "identity", "sign", "stretch":
+		case "identity", "sign", "lloyd", "stretch":
 			values = values[:1]
 		case "quant":
 			values = values[2:]
@@ -268,7 +268,7 @@ func TestFramesFit(t *testing.T) {
 		cfg.Density = math.Exp(-rapid.Float64Range(0, 16).Draw(t, "log density"))
 		cfg.Values = rapid.SampledFrom(valueNames[1:]).Draw(t, "values")
 		switch cfg.Kind {
-		case "identity", "sign", "stretch":
+		case "identity", "sign", "lloyd", "stretch":
 			cfg.Values = "fp32"
 		case "quant":
 			cfg.Values = rapid.SampledFrom(valueNames[3:]).Draw(t, "codes")
@@ -329,5 +329,6 @@ func ExampleCodec_Contraction() {
 	// quant int8 0.996
 	// quant int4 0.573
 	// quant int2 0.118
+	// lloyd fp32 0.88
 	// stretch fp32 0.124
 }

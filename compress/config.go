@@ -30,7 +30,7 @@ type Down struct {
 func (d Down) IsLossless() bool { return d.Compressor == Identity{} && !d.Format.RoundsVersions() }
 
 // Compressors is the table of all compressors.
-var Compressors = kind.NewTable("compressor", identityKind, topKKind, blockTopKKind, randKKind, signKind, quantKind)
+var Compressors = kind.NewTable("compressor", identityKind, topKKind, blockTopKKind, randKKind, signKind, quantKind, lloydKind)
 
 // Feedbacks is the table of all feedback rules.
 var Feedbacks = kind.NewTable("feedback rule", noneKind, ecKind, ef21Kind, ef21mKind, econtrolKind, forgetKind)

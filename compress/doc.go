@@ -37,6 +37,7 @@
 //	randk      k coordinates that both sides draw from the seed           k/n in expectation
 //	sign       (||p||_1/n) sign(p) in every block of 4096; sign(0) = 0    ||p||_1^2/(n ||p||^2)
 //	quant      stochastic b-bit codes in every block of 256               1/(1+omega)
+//	lloyd      sign(p) times one of two magnitudes in every block of 512  0.88 for Gaussian values
 //
 // Each compressor has its own file with its config keys, and an entry in the table Compressors.
 // Another module adds a compressor with Compressors.Add: see Block.

@@ -30,6 +30,7 @@ type Encoder[T vec.Float] struct {
 	decodedValues []T  // q: the selected values as the receiver will decode them
 	zeroCopy      bool // set by Make: dense frames alias g instead of copying it into a payload
 	topKSelector[T]
+	lanes encoderLanes[T]
 
 	statisticDeltas []T // the statistics part of g, saved while it is hidden from the feedback rule
 }
@@ -77,7 +78,13 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 	epoch, step := c.beginUpdate(s, m, g)
 	out := dst
 	var errorNorm2 float64 // ||p - q||^2
-	for i := range feedbackFragments {
+	encoded := 0
+	_, isLloyd := c.coderOf(0).(lloydCoder[T])
+	if isLloyd {
+		out, errorNorm2 = enc.appendLloydFrames(out, id, epoch, step, finish)
+		encoded = c.segments[0].numFragments
+	}
+	for i := encoded; i < feedbackFragments; i++ {
 		enc.header = c.newHeader(id, i)
 		enc.header.Epoch, enc.header.Step = epoch, step
 		start, fragmentError := len(out), 0.0
@@ -111,6 +118,9 @@ func (enc *Encoder[T]) encode(dst []byte, id ID, m *Memory[T], g []T, finish fun
 	if m != nil {
 		stats = c.rule.finishUpdate(stats, s, m, c.Contraction())
 		m.recordSentUpdate(c.feedbackTraits)
+		if isLloyd {
+			m.residualNorm = math.Sqrt(s.residualNorm2)
+		}
 	}
 	if rest != nil {
 		vec.Add(m.ensureResidual(c.dim), rest)

@@ -49,6 +49,8 @@ const (
 
 	KindRounded Kind = 9  // every coordinate of a rounded version; see rounded.go
 	KindPacked  Kind = 10 // the nonzero coordinates of a version's difference; see packed.go
+
+	KindLloyd Kind = 11 // two bits for each coordinate and two magnitudes for each block
 )
 
 func (k Kind) String() string {
@@ -58,7 +60,7 @@ func (k Kind) String() string {
 	if names := [...]string{
 		KindDense: "dense", KindSparse: "sparse", KindRandom: "random", KindSign: "sign",
 		KindQuant: "quant", KindValues: "values", KindChangedValues: "changed values", KindMasked: "masked",
-		KindRounded: "rounded", KindPacked: "packed",
+		KindRounded: "rounded", KindPacked: "packed", KindLloyd: "lloyd",
 	}; int(k) < len(names) && k > 0 {
 		return names[k]
 	}

@@ -21,6 +21,9 @@ type Memory[T vec.Float] struct {
 	updatesInEpoch uint32 // counted only under a rule with an estimate
 	etaGuard       etaGuard
 
+	// residualNorm is ||e|| as the last update of Lloyd has measured it, or 0 if that is unknown.
+	residualNorm float64
+
 	backoffLevel uint8 // a higher level scales the next update down further: see Refused
 }
 
@@ -40,6 +43,15 @@ func (m *Memory[T]) Estimate() []T { return m.estimate }
 // Owed returns the residual e, the error not yet sent; nil means zero. The slice is read-only and
 // valid until the next call.
 func (m *Memory[T]) Owed() []T { return m.residual }
+
+// MeasureNorms returns ||e|| + ||h||, up to rounding. After an update of Lloyd it need not read e.
+func (m *Memory[T]) MeasureNorms() float64 {
+	residual := m.residualNorm
+	if residual == 0 || m.residual == nil {
+		residual = math.Sqrt(vec.Norm2(m.residual))
+	}
+	return residual + math.Sqrt(vec.Norm2(m.estimate))
+}
 
 // Clone returns a copy of the memory.
 func (m *Memory[T]) Clone() *Memory[T] {
@@ -146,6 +158,7 @@ func (c *Codec[T]) Expire(m *Memory[T], update []byte, later ...[]byte) error {
 
 // ensureResidual returns the residual, allocating it if necessary.
 func (m *Memory[T]) ensureResidual(dim int) []T {
+	m.residualNorm = 0
 	if m.residual == nil {
 		m.residual = make([]T, dim)
 	}

@@ -50,6 +50,8 @@ func (c *Codec[T]) frameNorm2(f Frame, scratch []T) float64 {
 		return f.cachedNorm2
 	case f.Kind == KindDense:
 		return vec.Norm2Bytes[T](f.payload)
+	case f.Kind == KindLloyd:
+		return lloydCoder[T]{}.measureSquares(f)
 	case f.isSparsified():
 		sum := 0.0
 		for first := 0; first < int(f.Count); first += valuesPerGroup {

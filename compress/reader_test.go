@@ -17,8 +17,8 @@ func TestReaderAddsInPieces(t *testing.T) {
 			t.Fatal(err)
 		}
 		frames, err := c.Frames(nil, update)
-		if err != nil || !Sparse(frames) {
-			t.Fatal(err, Sparse(frames))
+		if err != nil || !IsStreamable(frames) {
+			t.Fatal(err, IsStreamable(frames))
 		}
 		want, got := make([]float32, c.Dim()), make([]float32, c.Dim())
 		for _, f := range frames {

@@ -90,7 +90,7 @@ func arePartsOfMethods(sets []string) bool {
 // methodTitles has the names under which papers know a kind. Other kinds go by their own names.
 var methodTitles = map[string]string{
 	"compress.kind=topk": "top-k", "compress.kind=blocktopk": "block top-k", "compress.kind=randk": "random-k",
-	"compress.kind=sign": "sign compression", "compress.kind=quant": "quantization",
+	"compress.kind=sign": "sign compression", "compress.kind=quant": "quantization", "compress.kind=lloyd": "2-bit quantization",
 	"compress.feedback=ec": "error feedback", "compress.feedback=econtrol": "EControl", "compress.feedback=ef21": "EF21",
 	"compress.feedback=ef21m": "EF21 and momentum", "compress.feedback=none": "no error feedback",
 	"compress.feedback=forget": "no error feedback",

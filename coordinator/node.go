@@ -374,7 +374,7 @@ func (n *node[T]) takeFinalSnapshot(stopped ending.Reason) {
 // that script's data loader, which continues meanwhile.
 func countCommitCores(run *config.Config, available int) int {
 	if run.Problem.IsAsynchronous() {
-		return min(available, max(2, available/4))
+		return forkjoin.CountBackgroundCores(available)
 	}
 	return available
 }

@@ -56,7 +56,7 @@ func maxBytesWithoutSpilling(run config.Config, dim int) int64 {
 	if run.Compress.Lossless() {                                                             // updates are as large as the model
 		models += min(run.InFlight(), bufferQuotaInDenseUpdates) + partialUpdateCopies
 	} else {
-		others += vectorBytes(run, dim) / 4 // compressed updates waiting for the next commit
+		others += vectorBytes(run, dim) / 3 // compressed updates waiting for the next commit
 	}
 	return int64(models)*vectorBytes(run, dim) + others
 }
@@ -65,8 +65,8 @@ func maxBytesWithSpilling(run config.Config, dim int) int64 {
 	model := vectorBytes(run, dim)
 	state, scratch := ledger.CountVectors(run.Ledger(), run.Compress, run.Outer.Optimiser)
 	live := int64(state+scratch)*model + encodedBytes(run, run.Compress, dim) + deltaBytes(run, dim)
-	if run.Compress.Few() || run.Compress.Density() > 0 {
-		live += model / 4 // sparse updates waiting for the next commit
+	if run.Compress.Few() || run.Compress.Density() > 0 || run.Compress.Compressor == (compress.Lloyd{}) {
+		live += model / 3 // small updates waiting for the next commit
 	}
 	if run.Evaluate.By == "node" {
 		live += model

@@ -28,6 +28,7 @@ func TestLanesChangeNoBit(t *testing.T) {
 		"only rounded": {compress.Down{Compressor: compress.Identity{}, Format: compress.FormatBF16}, outer.Default},
 		"topk":         {compress.Down{Compressor: compress.TopK{Share: share}, Format: compress.FormatInt8}, outer.Default},
 		"blocktopk":    {compress.Down{Compressor: compress.BlockTopK{Share: share}}, nesterov},
+		"lloyd":        {compress.Down{Compressor: compress.Lloyd{}}, nesterov},
 		"quant":        {compress.Down{Compressor: compress.Quant{Values: compress.Int8}, Format: compress.FormatInt8}, nesterov},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -81,7 +81,7 @@ type Model[T vec.Float] struct {
 	gradientScale       T         // factor that turns the window's sum into the pseudo-gradient
 
 	lanes lanes[T]
-	step  linearStep[T] // of the commit in progress
+	step  tiledStep[T] // of the commit in progress
 }
 
 // NewModel returns a model at version 0 with the initial parameters start. The config c selects the

@@ -117,9 +117,9 @@ func (p *decodingPass[T]) runLane(m *Model[T], l *lane[T]) {
 // decodeFrame applies the lane's parsed frame. Fragments begin at the boundaries of rounded blocks,
 // and a difference with a finite square cannot make a value overflow.
 func (p *decodingPass[T]) decodeFrame(m *Model[T], l *lane[T]) {
-	step, isSparse := m.sum.denseSum, compress.Sparse(l.parsed[:])
+	step, isStreamable := m.sum.denseSum, compress.IsStreamable(l.parsed[:])
 	start, end := m.versionCodec.Delta.Bounds(int(l.parsed[0].Fragment))
-	if isSparse {
+	if isStreamable {
 		l.reader.Reset(l.parsed[:], 1)
 	} else { // other frames cannot be decoded tile by tile
 		vec.Copy(step[start:end], p.last[start:end])
@@ -128,7 +128,7 @@ func (p *decodingPass[T]) decodeFrame(m *Model[T], l *lane[T]) {
 	for lo := start; lo < end; lo += tileLen {
 		hi := min(lo+tileLen, end)
 		tile := l.scratch[:hi-lo]
-		if isSparse {
+		if isStreamable {
 			copy(tile, p.last[lo:hi])
 			l.reader.Add(tile, lo)
 		} else {

@@ -11,20 +11,20 @@ import (
 // slices of all vectors involved stay in the CPU cache.
 const tileLen = 1 << 12
 
-// minDimForDeferredUpdates is the model size from which sparse updates are deferred. The sum of a
+// minDimForDeferredUpdates is the model size from which small updates are deferred. The sum of a
 // smaller model fits in the CPU cache.
 const minDimForDeferredUpdates = 1 << 18
 
 // windowSum is the weighted sum of the open window's updates.
 //
-// Adding a sparse update to a long vector costs a cache miss for nearly every value. Such updates
-// are therefore deferred until the sum is read, and are then all added tile by tile.
+// Adding a small update to a long vector costs a pass over all of its memory. Such updates are
+// therefore deferred until the sum is read, and are then all added tile by tile.
 type windowSum[T vec.Float] struct {
 	codec           *compress.Codec[T]
 	denseSum        []T  // sum of the updates that were not deferred; nil until first needed
 	hasDenseSum     bool // denseSum may be non-zero
 	deferredUpdates []*deferredUpdate[T]
-	deferredBytes   int // encoded size of the deferred updates, at most a quarter of the vector's size
+	deferredBytes   int // encoded size of the deferred updates, at most a third of the vector's size
 
 	spareUpdates []*deferredUpdate[T] // buffers of earlier deferred updates, for reuse
 	cursor       sumCursor[T]         // for passes on one core
@@ -32,7 +32,7 @@ type windowSum[T vec.Float] struct {
 	denseSumShared, deferredShared bool // whether a snapshot shares denseSum, and the deferred updates
 }
 
-// deferredUpdate is a sparse update that has not been added to the sum yet.
+// deferredUpdate is an update that has not been added to the sum yet.
 type deferredUpdate[T vec.Float] struct {
 	compress.Update
 	weight T
@@ -45,7 +45,7 @@ func (s *windowSum[T]) add(frames []compress.Frame, weight T) {
 		size += frames[i].Size()
 	}
 	dim := s.codec.Dim()
-	if dim < minDimForDeferredUpdates || 4*(s.deferredBytes+size) > vec.Size[T]()*dim || !compress.Sparse(frames) {
+	if dim < minDimForDeferredUpdates || 3*(s.deferredBytes+size) > vec.Size[T]()*dim || !compress.IsStreamable(frames) {
 		x := s.materialise()
 		for _, f := range frames {
 			s.codec.Add(x, weight, f)

@@ -99,12 +99,12 @@ func (Gain) ReadAgreement(scalars []float64) float64 { return 1 - scalars[0] }
 func (Gain) Memory() (vectors, scalars int) { return 1, 1 }
 
 // Step32 implements Optimiser.
-func (o Gain) Step32(s Step[float32]) { gainStep(o, s) }
+func (o Gain) Step32(s Step[float32]) { planGain(o, s).applyAll() }
 
 // Step64 implements Optimiser.
-func (o Gain) Step64(s Step[float64]) { gainStep(o, s) }
+func (o Gain) Step64(s Step[float64]) { planGain(o, s).applyAll() }
 
-func gainStep[T vec.Float](o Gain, s Step[T]) {
+func planGain[T vec.Float](o Gain, s Step[T]) MomentumStep[T] {
 	momentum := 0.0
 	if o.round.Limit > 1 && o.square > 0 { // a single update has no less noise than its machine, whatever its weight
 		before := o.ReadAgreement(s.Scalars)
@@ -115,5 +115,5 @@ func gainStep[T vec.Float](o Gain, s Step[T]) {
 			s.Scalars[0] += float64(gainCoefficient * (before - min(measured, maxAgreement)))
 		}
 	}
-	nesterovStep(Nesterov{LR: 1, Momentum: momentum, Every: 1}, s)
+	return planNesterov(Nesterov{LR: 1, Momentum: momentum, Every: 1}, s)
 }

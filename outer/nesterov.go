@@ -33,13 +33,12 @@ var nesterovKind = kind.Kind[Optimiser]{
 func (o Nesterov) Memory() (vectors, scalars int) { return 1, min(1, o.Every-1) }
 
 // Step32 implements Optimiser.
-func (o Nesterov) Step32(s Step[float32]) { nesterovStep(o, s) }
+func (o Nesterov) Step32(s Step[float32]) { planNesterov(o, s).applyAll() }
 
 // Step64 implements Optimiser.
-func (o Nesterov) Step64(s Step[float64]) { nesterovStep(o, s) }
+func (o Nesterov) Step64(s Step[float64]) { planNesterov(o, s).applyAll() }
 
-func nesterovStep[T vec.Float](o Nesterov, s Step[T]) {
-	scale, lr, buffer := s.Scale/T(o.Every), T(T(o.LR)*s.Rate), s.Vectors[0]
+func planNesterov[T vec.Float](o Nesterov, s Step[T]) MomentumStep[T] {
 	decay, lookahead := T(o.Momentum), T(o.Momentum)
 	if o.Every > 1 {
 		if s.Scalars[0] > 0 {
@@ -51,11 +50,8 @@ func nesterovStep[T vec.Float](o Nesterov, s Step[T]) {
 			s.Scalars[0] = 0
 		}
 	}
-	for i, v := range s.Sum {
-		g := T(scale * v)
-		b := T(decay*buffer[i]) + g
-		buffer[i] = b
-		s.Next[i] = s.X[i] - T(lr*(g+T(lookahead*b)))
+	return MomentumStep[T]{
+		next: s.Next, x: s.X, sum: s.Sum, buffer: s.Vectors[0],
+		scale: s.Scale / T(o.Every), lr: T(T(o.LR) * s.Rate), decay: decay, lookahead: lookahead,
 	}
-	vec.Clear(s.Sum)
 }

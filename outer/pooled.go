@@ -47,12 +47,13 @@ func (o Pooled) findMomentum(rounds float64) float64 {
 func (Pooled) Memory() (vectors, scalars int) { return 1, 1 }
 
 // Step32 implements Optimiser.
-func (o Pooled) Step32(s Step[float32]) { pooledStep(o, s) }
+func (o Pooled) Step32(s Step[float32]) { planPooled(o, s).applyAll() }
 
 // Step64 implements Optimiser.
-func (o Pooled) Step64(s Step[float64]) { pooledStep(o, s) }
+func (o Pooled) Step64(s Step[float64]) { planPooled(o, s).applyAll() }
 
-func pooledStep[T vec.Float](o Pooled, s Step[T]) {
-	nesterovStep(Nesterov{LR: 1, Momentum: o.findMomentum(s.Scalars[0]), Every: 1}, s)
+func planPooled[T vec.Float](o Pooled, s Step[T]) MomentumStep[T] {
+	momentum := o.findMomentum(s.Scalars[0])
 	s.Scalars[0]++
+	return planNesterov(Nesterov{LR: 1, Momentum: momentum, Every: 1}, s)
 }

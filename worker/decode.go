@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"weir/compress"
+	"weir/internal/forkjoin"
 	"weir/protocol"
 	"weir/vec"
 )
@@ -36,7 +37,7 @@ func (r *modelReader[T]) newDecoder(x []T, base *modelVersion[T], o protocol.Off
 	if o.Whole {
 		return &versionDecoder[T]{offer: o, codec: r.codec.Whole, x: x, nextVersion: o.Version}
 	}
-	vec.Copy(x, base.X)
+	forkjoin.ForRanges(len(x), func(lo, hi int) { vec.Copy(x[lo:hi], base.X[lo:hi]) })
 	return &versionDecoder[T]{offer: o, codec: r.codec.Delta, roundVersion: r.codec.RoundVersion, x: x, nextVersion: base.Number + 1}
 }
 
@@ -93,6 +94,6 @@ func (d *versionDecoder[T]) decodeFrame(b []byte) error {
 		}
 		d.deltaSizes[len(d.deltaSizes)-1] += len(b)
 	}
-	d.codec.Add(d.x, 1, f)
+	d.codec.AddInRanges(d.x, f, forkjoin.ForRanges)
 	return nil
 }

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"weir/client"
 	"weir/compress"
+	"weir/internal/forkjoin"
 	"weir/privacy"
 	"weir/problem"
 	"weir/protocol"
@@ -97,6 +99,7 @@ type trainingPool[T vec.Float] struct {
 // runJobs trains and encodes queued rounds until ctx is done.
 func (p *trainingPool[T]) runJobs(ctx context.Context, operator problem.Operator[T]) {
 	encoder := p.codec.NewEncoder()
+	encoder.UseCores(forkjoin.CountBackgroundCores(runtime.GOMAXPROCS(0)), forkjoin.RunAll)
 	_, writesWholeDelta := operator.(*trainer.Pool[T])
 	var start []T
 	for {
