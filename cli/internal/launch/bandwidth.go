@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -15,7 +16,34 @@ const (
 	maxLinkTestBytes = 256 << 20
 	// linkTestTimeout bounds the wait for the other side of a test.
 	linkTestTimeout = 10 * time.Second
+	// minEvenShare is the part of the mean rate that the slowest receiver gets from a link that is shared evenly enough.
+	minEvenShare = 0.75
 )
+
+// FindEvenRate returns the rate at which all receivers could get the same bytes. The function test returns the rates of
+// some receivers, while they share the sender's link.
+//
+// A test is too short for TCP to share that link evenly. So a low rate may be a starved transfer or a thin link, and the
+// slowest receiver is tested again, alone.
+func FindEvenRate[R any](receivers []R, test func([]R) ([]float64, error)) (float64, error) {
+	rates, err := test(receivers)
+	if err != nil {
+		return 0, err
+	}
+	var share float64
+	for _, rate := range rates {
+		share += rate / float64(len(rates))
+	}
+	slowest := slices.Index(rates, slices.Min(rates))
+	if rates[slowest] >= minEvenShare*share {
+		return rates[slowest], nil
+	}
+	alone, err := test(receivers[slowest : slowest+1])
+	if err != nil {
+		return 0, err
+	}
+	return min(share, alone[0]), nil
+}
 
 // ServeLinkTest sends zeros to each of so many machines, as a leader sends them its model.
 func ServeLinkTest(ctx context.Context, address string, machines int) error {

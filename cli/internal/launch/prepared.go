@@ -59,7 +59,7 @@ type ScriptBackend interface {
 	// CheckPorts fails if the machines do not reach each other. It returns the launch's FirstPort, or another if that
 	// is 0 and the usual ports are in use.
 	CheckPorts(ctx context.Context) (firstPort int, err error)
-	// MeasureLinks returns the bytes a second from the first machine to the slowest other, or 0 if they are one machine.
+	// MeasureLinks returns the bytes a second that the first machine can send to each other at once, or 0 if they are one machine.
 	MeasureLinks(ctx context.Context) (float64, error)
 	// RemoveUnstarted removes what those three have left on the machines of a launch that has not been started.
 	RemoveUnstarted(ctx context.Context) error

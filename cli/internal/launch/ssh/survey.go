@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"weir/cli/internal/launch"
 	"weir/config"
@@ -38,37 +38,41 @@ func (s *backend) PrepareMachines(ctx context.Context) error {
 }
 
 // MeasureLinks implements launch.ScriptBackend.
-func (s *backend) MeasureLinks(ctx context.Context) (slowest float64, err error) {
+func (s *backend) MeasureLinks(ctx context.Context) (float64, error) {
 	cluster, err := config.LoadCluster(s.JoinPath(launch.ClusterFile))
 	if err != nil {
 		return 0, err
 	}
 	h, node := s.newHosts(s.layout), cluster.Nodes[0]
-	machines, port := groupByMachine(h.Processes), strconv.Itoa(node.NATS)
+	machines := groupByMachine(h.Processes)
 	if len(machines) < 2 || config.IsLoopback(node.Host) {
 		return 0, nil
 	}
-	const step = "./weir launch step link "
-	var mu sync.Mutex
-	tested := machines[:min(len(machines), maxConnections)] // they must run at the same time
-	var processes []Process
-	for _, own := range tested {
-		processes = append(processes, own[0])
+	var receivers []Process
+	for _, own := range machines[1:min(len(machines), maxConnections)] { // they must run at the same time
+		receivers = append(receivers, own[0])
 	}
-	err = h.visitMachines(processes, io.Discard, func(machine string, _ []Process, _ io.Writer) error {
-		if machine == machines[0][0].Machine {
-			command := step + quoteWords(net.JoinHostPort(node.Bind(), port), fmt.Sprint("--serve=", len(tested)-1))
+	return launch.FindEvenRate(receivers, func(receivers []Process) ([]float64, error) {
+		return h.testLinks(ctx, node, machines[0][0], receivers)
+	})
+}
+
+// testLinks returns the bytes a second that arrive at each receiver, while the machine of a node sends to all of them.
+func (h *Hosts) testLinks(ctx context.Context, node config.Node, sender Process, receivers []Process) ([]float64, error) {
+	const step = "./weir launch step link "
+	rates, port := make([]float64, len(receivers)), strconv.Itoa(node.NATS)
+	err := h.visitMachines(append([]Process{sender}, receivers...), io.Discard, func(machine string, _ []Process, _ io.Writer) error {
+		if machine == sender.Machine {
+			command := step + quoteWords(net.JoinHostPort(node.Bind(), port), fmt.Sprint("--serve=", len(receivers)))
 			return h.runRemotely(ctx, machine, nil, nil, h.inDir(command))
 		}
 		var out launch.LimitedBuffer
 		err := h.runRemotely(ctx, machine, nil, &out, h.inDir(step+quoteWords(net.JoinHostPort(node.Host, port))))
 		rate, parseErr := strconv.ParseFloat(strings.TrimSpace(string(out)), 64)
-		mu.Lock()
-		defer mu.Unlock()
-		slowest = min(cmp.Or(slowest, rate), rate)
+		rates[slices.IndexFunc(receivers, func(p Process) bool { return p.Machine == machine })] = rate
 		return cmp.Or(err, parseErr)
 	})
-	return slowest, err
+	return rates, err
 }
 
 // RemoveUnstarted implements launch.ScriptBackend.
