@@ -51,7 +51,7 @@ func (p *Pool[T]) Combine(w problem.Window[T]) (next []T, state []byte, err erro
 		m.deltas = append(m.deltas, vec.Bytes(u.Change[:m.totalDim]))
 	}
 	r := request{Op: "combine", Version: w.Version, Updates: m}
-	putModel := func(slot []byte) {
+	putModel := func(slot, _ []byte) {
 		x := asVector[T](slot) // the slot excludes the statistics if the program does not handle them
 		copy(x[copy(x, w.X):], w.Statistics)
 	}

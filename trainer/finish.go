@@ -69,7 +69,7 @@ func (p *pool) listFinishingProcesses() (numbers []int) {
 }
 
 // finishProcess sends the request finish. A script answers at its last line, and then exits.
-func (p *pool) finishProcess(ctx context.Context, r request, fill func([]byte)) error {
+func (p *pool) finishProcess(ctx context.Context, r request, fill func(slot, sent []byte)) error {
 	s, slot, err := p.acquireSlot(ctx, &r)
 	if err != nil {
 		return err

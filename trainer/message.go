@@ -58,6 +58,8 @@ func (h *helloMessage) checkPackageRelease() error {
 // describeMessage is a program's second message, which describes its model.
 type describeMessage struct {
 	Op string `json:"op"`
+	// TakesChanges is set by a program that may answer work with Continues.
+	TakesChanges bool `json:"takes_changes"`
 	modelDescription
 	reportedError
 }
@@ -84,6 +86,9 @@ type response struct {
 	reportedError
 	IsExplainedInLog bool `json:"see_log"`     // the program has printed its error, and has no traceback
 	HasEndedEarly    bool `json:"ended_early"` // the script has exited on purpose, to be started again
+
+	// Continues is set by a program that trains on from the model in the slot, and wants its change with the next round.
+	Continues bool `json:"continues"`
 
 	// FirstStep is the step from which a process with starts_over has continued by itself; negative if that may be any.
 	FirstStep int `json:"first_step"`
@@ -160,7 +165,8 @@ type request struct {
 	Epoch      uint64  `json:"epoch,omitzero"`
 	RateFactor float64 `json:"rate_factor,omitzero"`
 
-	Overlap int `json:"overlap,omitzero"` // see problem.Round
+	Overlap int  `json:"overlap,omitzero"` // see problem.Round
+	Change  *int `json:"change,omitempty"` // the slot of the round's model minus the last sent one; see slots.go
 
 	isForClient bool // only the process of Client may answer an evaluate or a finish
 }

@@ -178,13 +178,13 @@ func (p *pool) acquireSlot(ctx context.Context, r *request) (*session, int, erro
 		}
 		var best *session
 		for _, s := range p.sessions {
-			canServe := s.ready && s.busySlots < s.slotCount && (!needsOwnProcess || s.number == r.Client)
+			canServe := s.ready && s.findFreeSlotLocked() >= 0 && (!needsOwnProcess || s.number == r.Client)
 			if canServe && (best == nil || s.busySlots < best.busySlots) {
 				best = s
 			}
 		}
 		if best != nil {
-			i := slices.IndexFunc(best.slots[:], func(s slot) bool { return !s.inUse })
+			i := best.findFreeSlotLocked()
 			best.slots[i].inUse = true
 			best.busySlots++
 			best.activeSlotUsers.Add(1)
@@ -241,6 +241,7 @@ func (p *pool) deliverResponse(s *session, a *response) {
 	p.crashesByOp[slot.pendingOp] = -1
 	if slot.pendingOp == "work" {
 		p.updateMedianRoundTime(time.Since(slot.startedAt))
+		s.freeChangeLocked()
 	}
 	if a.Op == "done" && !s.progress.hasTrained {
 		p.noteStuck(s.number, nil)
@@ -282,7 +283,9 @@ func (p *pool) releaseSlotLocked(s *session, slot *slot) {
 }
 
 // callWithRetry runs a request, and retries it if the process crashes or hangs.
-func (p *pool) callWithRetry(ctx context.Context, r request, state []byte, fill func([]byte), consume func([]byte, *response) error) error {
+func (p *pool) callWithRetry(
+	ctx context.Context, r request, state []byte, fill func(slot, sent []byte), consume func([]byte, *response) error,
+) error {
 	for failures, firstAskedAt, hasCrashed := 0, time.Now(), false; ; hasCrashed = true {
 		askedAt := time.Now()
 		s, i, err := p.acquireSlot(ctx, &r)

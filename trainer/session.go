@@ -19,10 +19,11 @@ import (
 const slotsPerProcess = 2
 
 // SlotCount returns how many of a process's slots are used for vectors of the given size. The second
-// slot hides the time of one copy, which does not justify the memory of a large model.
-func SlotCount(vectorBytes int64) int {
+// slot hides the time of one copy, which does not justify the memory of a large model. A program that
+// takes changes needs it, and saves a copy of its own.
+func SlotCount(vectorBytes int64, takesChanges bool) int {
 	const minLargeVectorBytes = 64 << 20
-	if vectorBytes >= minLargeVectorBytes {
+	if vectorBytes >= minLargeVectorBytes && !takesChanges {
 		return 1
 	}
 	return slotsPerProcess
@@ -50,6 +51,7 @@ type session struct {
 	slots                    [slotsPerProcess]slot
 	slotCount                int // the number of slots that have memory
 
+	takesChanges    bool // see slots.go
 	wantsStatistics bool // the updates to aggregate include statistics
 
 	sendsFindings bool // its warnings have kinds; only its reader uses this
@@ -87,12 +89,14 @@ type slot struct {
 	response   chan *response // capacity 1
 
 	// Guarded by the pool's lock:
-	inUse      bool
-	pendingOp  string // op of the unanswered request; empty if there is none
-	abandoned  bool   // no caller is waiting for the response
-	requestSeq uint64 // sequence number of the request within its process
-	startedAt  time.Time
-	watchdog   *time.Timer // terminates the process if it does not respond, even to an abandoned request
+	inUse          bool
+	isReserved     bool // for a sent model, and then for its change
+	holdsSentModel bool
+	pendingOp      string // op of the unanswered request; empty if there is none
+	abandoned      bool   // no caller is waiting for the response
+	requestSeq     uint64 // sequence number of the request within its process
+	startedAt      time.Time
+	watchdog       *time.Timer // terminates the process if it does not respond, even to an abandoned request
 }
 
 func (s *slot) raiseCancelFlag() {
@@ -277,6 +281,7 @@ func (s *session) handshake(in *bufio.Reader) error {
 	if err := s.pool.recordClientSamples(s.number, d.Own); err != nil {
 		return err
 	}
+	s.takesChanges = d.TakesChanges && !s.streamsVectors && s.pool.config.Isolate
 	if err := s.allocateSlots(d.Dim * d.Float / 8); err != nil {
 		return err
 	}
@@ -349,7 +354,7 @@ func (s *session) readHello(in *bufio.Reader) error {
 func (s *session) allocateSlots(vectorBytes int) error {
 	page := max(4096, os.Getpagesize()) // page-aligned, since the region after the slots is mapped separately
 	stride := (vectorBytes + len(canary) + 1 + 2*stepCountBytes + page - 1) / page * page
-	s.slotCount = SlotCount(int64(vectorBytes))
+	s.slotCount = SlotCount(int64(vectorBytes), s.takesChanges)
 	m := memoryMessage{Op: "memory", Slots: make([]int, s.slotCount)}
 	if !s.streamsVectors {
 		var err error
@@ -447,11 +452,16 @@ func (s *session) send(ctx context.Context, message any) error {
 // call sends a request for slot i and waits for the response. It calls fill to write the slot
 // before the request, and consume to read the slot after the response.
 func (s *session) call(
-	ctx context.Context, i int, r request, state []byte, fill func([]byte), consume func([]byte, *response) error,
+	ctx context.Context, i int, r request, state []byte, fill func(slot, sent []byte), consume func([]byte, *response) error,
 ) error {
 	slot := &s.slots[i]
-	if fill != nil {
-		fill(slot.bytes)
+	if r.Op == "work" && s.takesChanges {
+		r.Change = s.takeSentModel()
+	}
+	if r.Change != nil {
+		fill(slot.bytes, s.slots[*r.Change].bytes)
+	} else if fill != nil {
+		fill(slot.bytes, nil)
 	}
 	if err := s.writeInputs(&r); err != nil {
 		s.pool.releaseSlot(s, slot)
@@ -511,5 +521,9 @@ func (s *session) consumeResponse(slot *slot, a *response, consume func([]byte, 
 	if slot.canary != nil && string(slot.canary) != canary {
 		return newProtocolError("wrote past its slot: a vector has %d bytes there", len(slot.bytes))
 	}
-	return consume(slot.bytes, a)
+	err := consume(slot.bytes, a)
+	if err == nil && a.Continues {
+		s.reserveSentModel(slot)
+	}
+	return err
 }

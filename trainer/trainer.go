@@ -292,8 +292,8 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 		}
 		// The program may still write into the slot, so only delta is checked. As in other
 		// problems, a round that diverged reports a NaN loss.
-		if !vec.Change(delta, x, asVector[T](slot)) {
-			report.Loss = math.NaN()
+		if !subtractTrained(delta, x, slot) {
+			report.Loss, a.Continues = math.NaN(), false
 		}
 		return nil
 	})
@@ -392,10 +392,6 @@ func (p *Pool[T]) orderMetrics(values map[string]float64, version uint64, x []T)
 		return nil, newProtocolError("did not report its declared metric %s, but reported an undeclared one", missing[0])
 	}
 	return metrics, nil
-}
-
-func fillWith[T vec.Float](x []T) func([]byte) {
-	return func(slot []byte) { vec.Copy(asVector[T](slot), x) }
 }
 
 // asVector reinterprets a slot's bytes as a vector, without copying. It assumes a little-endian

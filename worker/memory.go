@@ -141,7 +141,8 @@ func maxMemoryBytes[T vec.Float](run *config.Config, dim, clients, cores int) in
 	heap := int64(versions+deltas+memories)*modelBytes + frames
 	bytes := heap + heap*int64(gcPercent(modelBytes))/100 + memorySlackBytes
 	if _, isProgram := run.Problem.Config.(program.Config); isProgram {
-		bytes += int64(cores*trainer.SlotCount(modelBytes)) * modelBytes
+		takesChanges := run.Problem.IsPrepared() && run.Local.HasAutoOverlap()
+		bytes += int64(cores*trainer.SlotCount(modelBytes, takesChanges)) * modelBytes
 	}
 	return bytes
 }

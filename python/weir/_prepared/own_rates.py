@@ -6,6 +6,8 @@ import contextlib
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+import torch
+
 from weir._protocol.notices import UnsupportedError
 
 _REFUSAL = (
@@ -50,6 +52,9 @@ class OwnRates:
 
     def check(self) -> None:
         """Runs within an iteration. It refuses a new rate that cannot come from weir's numbers."""
+        if self._is_verified and self.is_told:  # a comparison may wait for the device
+            self.accept()
+            return
         rates = self._read()
         if rates == self._accepted:
             return
@@ -80,5 +85,26 @@ class OwnRates:
     def _list_groups(self) -> list[dict[str, Any]]:
         return [group for optimizer in self._optimizers for group in optimizer.param_groups]
 
-    def _read(self) -> list[float]:
-        return [float(group.get("lr") or 0) for group in self._list_groups()]
+    def _read(self) -> list[float | _DeviceRate]:
+        rates = (group.get("lr") for group in self._list_groups())
+        return [_DeviceRate(r) if _is_on_device(r) else float(r or 0) for r in rates]
+
+
+def _is_on_device(rate: Any) -> bool:
+    return isinstance(rate, torch.Tensor) and not rate.is_cpu
+
+
+class _DeviceRate:
+    """A rate on a device. It is read only if something has written to it, since reading waits."""
+
+    def __init__(self, rate: Any) -> None:
+        self._tensor, self._version, self._value = rate, rate._version, rate.detach().clone()
+
+    def __float__(self) -> float:
+        return float(self._value)
+
+    def __eq__(self, other: Any) -> bool:
+        is_same = isinstance(other, _DeviceRate) and other._tensor is self._tensor
+        if is_same and other._version == self._version:
+            return True
+        return other is not None and float(self) == float(other)

@@ -105,16 +105,17 @@ class TimelineRequests:
             self._large_state = LargeState(optimizers, hooks)
         saved = [self._large_state] if self._large_state else self._optimizers
         self._kept = Kept(site.job.ranks, self.module, saved, keep, convert_states)
-        overlap = Overlap(site.job.ranks, self.module, local)
-        self.early_steps = EarlySteps(overlap, is_saved=not is_real)
-        self._follows_overlap = bool(local.get("auto_overlap"))
-        if self._follows_overlap:
-            self._kept.add(self.early_steps)
         self._round_began = 0.0  # as if its early steps had come just before its request
         noise = NoiseGuard(site.welcome["kind"], only_warns=True)
         self.exchange = Exchange(
             site.connection, self.requests, evaluator, noise, self._kept, has_start=bool(start)
         )
+        overlap = Overlap(site.job.ranks, self.module, local)
+        self.early_steps = EarlySteps(overlap, self.exchange, is_saved=not is_real)
+        self._follows_overlap = bool(local.get("auto_overlap"))
+        self._takes_changes = self._follows_overlap and self.early_steps.takes_changes
+        if self._follows_overlap:
+            self._kept.add(self.early_steps)
         self._unsaved_state = UnsavedStateCheck(self.module)
         self._has_restored = False
         self._newest_version, self._newest_position = -1, 0
@@ -134,6 +135,7 @@ class TimelineRequests:
             finishes=True,
             timeline=timeline,
             **({"follows_overlap": True} if self._follows_overlap else {}),
+            **({"takes_changes": True} if self._takes_changes else {}),
             **self.module.describe(),
         )
 
@@ -155,6 +157,7 @@ class TimelineRequests:
             self._round_began = time.monotonic()
             self._kept.restore(request.state, request.message.get("retain") or [])
             self._kept.warn_of_replaced_rates("Undo it, or start a new run")
+            self.early_steps.expect(request.message)
         elif not self._has_restored:
             self._kept.restore(request.state, None)
         self._has_restored = True
@@ -172,19 +175,24 @@ class TimelineRequests:
         has_gap = self.requests.final_version > self._newest_version + 1
         return has_gap or self._newest_position > boundary
 
-    def load(self) -> None:
-        """Gives the module the version of the open request, or the final model."""
-        began = time.monotonic()
-        self.module.follow(self.module.index.model)
-        self.exchange.load_version()
-        self.exchange_seconds = self._send_seconds and self._send_seconds + time.monotonic() - began
+    def load(self, work: Request | None = None) -> int:
+        """Gives the module the version of the open request, or the final model.
 
-    def carry_over(self) -> int:
-        """Adds the early steps to the version in the module, and returns their number."""
-        began = time.monotonic()
-        count, seconds = self.early_steps.carry_over()
-        self._round_began -= seconds
-        self.exchange_seconds += self.exchange_seconds and time.monotonic() - began
+        Args:
+            work: The request, if its round begins now. The early steps are then added.
+
+        Returns:
+            The number of those steps.
+
+        """
+        began, count = time.monotonic(), 0
+        self.module.follow(self.module.index.model)
+        if work is None:
+            self.early_steps.load_version()
+        else:
+            count, seconds = self.early_steps.carry_over(work.message)
+            self._round_began -= seconds
+        self.exchange_seconds = self._send_seconds and self._send_seconds + time.monotonic() - began
         return count
 
     def send_update(self, request: Request, report: Report, *, continues: bool) -> bool:
@@ -205,9 +213,13 @@ class TimelineRequests:
         if self._large_state is not None:
             self._large_state.record_update(request.end)
         state = self.exchange.save_state(request.message["round"])
-        timing = {"seconds": time.monotonic() - self._round_began} if self._follows_overlap else {}
-        self.exchange.send_update(report, state, **timing)
-        continues = continues and self.early_steps.begin(request.message)
+        fields = {"seconds": time.monotonic() - self._round_began} if self._follows_overlap else {}
+        wants_change = continues and self._takes_changes and self.early_steps.takes_changes
+        if wants_change:
+            fields["continues"] = True
+        self.exchange.send_update(report, state, **fields)
+        if continues:
+            continues = self.early_steps.begin(request.message, stays_in_module=wants_change)
         if not continues:
             self.held_weights.end_round(self._optimizers)
         self._send_seconds = time.monotonic() - began

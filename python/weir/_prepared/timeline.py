@@ -397,21 +397,19 @@ class Timeline:
         request = self._request
         planned = max(1, request.steps - self._requests.early_steps.count) + request.overlap
         self._placement.begin_round(request.with_steps(planned), self.boundaries)
-        early = self._load_version(carries_over=True)
+        early = self._load_version(request)
         self._requests.exchange.begin_steps(int(self._request.message["seed"]))
         self._rate_factor.begin_round(self._request.message.get("rate_factor", 1.0))
         self._statistics.begin_round()
         self._timer.begin_round()
         return _Round(request, planned, early)
 
-    def _load_version(self, *, carries_over: bool = False) -> int:
-        """Returns the number of the early steps that it has added to the version."""
+    def _load_version(self, work: Request | None = None) -> int:
+        """Returns the number of the early steps that it has added to the version of a round."""
         self._observe_averages()
-        self._requests.load()
-        self._unnamed_averages.forget_samples()
+        early = self._requests.load(work)
         for average in self._averages:
             average.move_to(self._placement.version_steps)
-        early = self._requests.carry_over() if carries_over else 0
         self._requests.held_weights.begin_round()
         return early
 
@@ -449,6 +447,8 @@ class Timeline:
     def _send_update(self, round: _Round, *, continues: bool) -> bool:
         """Returns whether the round's remaining steps follow."""
         placement, batches = self._placement, self._batches
+        self._skipped_steps.read_overflows()
+        self._unnamed_averages.end_round()
         self.set_step_size(int(placement.unit))
         metrics = {
             "lr": float(self._schedulers.optimizers[0].param_groups[0].get("lr") or 0),

@@ -90,17 +90,17 @@ class Connection:
         """
         return self._cancel_flags[slot] if self._cancel_flags else None
 
-    def show_steps(self, slot: int, done: int, planned: int) -> None:
-        """Lets weir see how far a slot's round has come.
+    def show_steps(self, done: int, planned: int) -> None:
+        """Lets weir see how far a script's round has come.
+
+        The counts go into every slot: during an overlap, weir reads that of the next request.
 
         Args:
-            slot: Index of the slot.
             done: The optimiser steps that the round has taken.
             planned: The steps that it will have.
 
         """
-        if self._step_counts:
-            counts = self._step_counts[slot]
+        for counts in self._step_counts:
             counts[0], counts[1] = done % 2**32, planned % 2**32
 
     def send_description(

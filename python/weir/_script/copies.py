@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import itertools
 import weakref
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -181,25 +182,30 @@ class UnnamedAverages:
     def __init__(self, module: Module, optimizers: list[Any]) -> None:
         self._module, self._optimizers = module, optimizers
         self._candidates: list[weakref.ref[torch.Tensor]] | None = None
-        self._samples: dict[int, torch.Tensor] = {}
+        # For each step, samples of the weights and of the candidates, still on their devices.
+        self._samples: list[tuple[torch.Tensor, dict[int, torch.Tensor]]] = []
         self._steps = 0
 
     @check
     def observe(self) -> None:
-        """Runs after each iteration."""
+        """Runs after each iteration. Only the first call waits for the device."""
         self._steps += 1
         if self._steps > _AVERAGE_WATCH_STEPS or self._candidates == []:
             return
         probe = _find_probe(self._module)
-        weights = _take_sample(probe).detach().double()
         if self._candidates is None:
-            self._candidates = self._find_candidates(probe, weights)
-        for index, reference in enumerate(self._candidates):
-            if (tensor := reference()) is None:
-                continue
-            before, now = self._samples.get(index), _take_sample(tensor).detach().double()
-            self._samples[index] = now
-            if before is not None and _moves_towards(before, now, weights):
+            self._candidates = self._find_candidates(probe, _take_sample(probe).detach().double())
+        tensors = {i: t for i, ref in enumerate(self._candidates) if (t := ref()) is not None}
+        samples = {i: _view_sample(t).detach().clone() for i, t in tensors.items()}
+        self._samples.append((_view_sample(probe).detach().clone(), samples))
+
+    @check
+    def end_round(self) -> None:
+        """Judges the steps since the last call, before the model gets a version."""
+        samples, self._samples = self._samples, []
+        for (_, before), (weights, now) in itertools.pairwise(samples):
+            triples = ((before[i], now[i], weights) for i in before.keys() & now.keys())
+            if any(_moves_towards(*(t.cpu().double() for t in triple)) for triple in triples):
                 self._candidates = []
                 warn(
                     "average_not_prepared",
@@ -208,10 +214,6 @@ class UnnamedAverages:
                     "weir.prepare(..., ema=the_average)",
                 )
                 return
-
-    def forget_samples(self) -> None:
-        """Runs when the model gets a version."""
-        self._samples = {}
 
     def _find_candidates(self, probe: torch.Tensor, weights: torch.Tensor) -> list[Any]:
         states = (s for optimizer in self._optimizers for s in optimizer.state.values())
@@ -243,9 +245,13 @@ def _find_probe(module: Module) -> torch.Tensor:
     return max([t for t in tensors if t.requires_grad] or tensors, key=torch.numel)
 
 
-def _take_sample(tensor: torch.Tensor) -> torch.Tensor:
+def _view_sample(tensor: torch.Tensor) -> torch.Tensor:
     flat = to_local(tensor).reshape(-1)
-    return flat[:: flat.numel() // _SAMPLE_SIZE | 1].to("cpu", copy=True)
+    return flat[:: flat.numel() // _SAMPLE_SIZE | 1]
+
+
+def _take_sample(tensor: torch.Tensor) -> torch.Tensor:
+    return _view_sample(tensor).to("cpu", copy=True)
 
 
 def _is_same(sample: torch.Tensor, original: torch.Tensor) -> bool:

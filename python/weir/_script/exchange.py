@@ -60,7 +60,7 @@ class Exchange:
 
     def show_steps(self, done: int, planned: int) -> None:
         """Lets weir see how far the open round has come."""
-        self._connection.show_steps(self.requests.slot, done, planned)
+        self._connection.show_steps(done, planned)
 
     def end_steps(self) -> None:
         """Checks the steps since `begin_steps`, and finds the tensors that they have replaced."""

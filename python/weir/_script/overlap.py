@@ -15,6 +15,7 @@ import torch
 from weir._protocol.budget import RoundBudget
 from weir._torch.binding import Module
 from weir._torch.ranks import Ranks
+from weir._torch.transfers import await_copies, split_alike, start_addition, start_copy
 
 _SEED_OFFSET = 2**31  # from the last round's seed; the generators use only 32 bits of a seed
 
@@ -71,8 +72,13 @@ class Overlap:
     def _copy_to_host(self, tensors: list[torch.Tensor]) -> list[torch.Tensor]:
         """Reuses the last round's memory, since fresh pages cost more than the copy."""
         if [(t.shape, t.dtype) for t in self._buffers] != [(t.shape, t.dtype) for t in tensors]:
-            self._buffers = [torch.empty_like(t, device="cpu") for t in tensors]
-        return [buffer.copy_(t) for buffer, t in zip(self._buffers, tensors, strict=True)]
+            self._buffers = [
+                torch.empty_like(t, device="cpu", pin_memory=t.is_cuda) for t in tensors
+            ]
+        for buffer, tensor in zip(self._buffers, tensors, strict=True):
+            start_copy(buffer, tensor)
+        await_copies(tensors)
+        return list(self._buffers)
 
     def rewind(self) -> None:
         """Gives the module the model that was sent."""
@@ -85,8 +91,10 @@ class Overlap:
 
     def end(self) -> None:
         """Takes the progress out of the module, which may now evaluate other models."""
-        for tensor, sent in zip(self._module.local_tensors(), self._tensors, strict=True):
-            torch.sub(tensor.cpu(), sent, out=sent)
+        tensors = self._module.local_tensors()
+        for tensor, sent in zip(tensors, self._tensors, strict=True):
+            _subtract_from(tensor, sent)
+        await_copies(tensors)
         self.is_active, self._seconds = False, time.monotonic() - self._started
 
     def carry_over(self) -> bool:
@@ -99,7 +107,8 @@ class Overlap:
             layout, tensors = self._module.layout.tensors, self._module.local_tensors()
             for entry, tensor, progress in zip(layout, tensors, self._tensors, strict=True):
                 if entry.role == "param":
-                    tensor.add_(progress.to(tensor.device))
+                    start_addition(tensor, progress)
+            await_copies(tensors)
         else:
             self._seconds = 0.0
         self.steps, self._tensors, self._started = 0, [], time.monotonic()
@@ -124,6 +133,15 @@ class Overlap:
         self.steps, self.seed, self.lr = state["steps"], state["seed"], state["lr"]
         self._tensors = state["sent"]
         self.budget = RoundBudget(*state["budget"]) if "budget" in state else None
+
+
+def _subtract_from(tensor: torch.Tensor, sent: torch.Tensor) -> None:
+    """Replaces `sent`, in host memory, by `tensor - sent`. A GPU computes that itself."""
+    if not tensor.is_cuda:
+        torch.sub(tensor.cpu(), sent, out=sent)
+        return
+    for piece, values in split_alike(tensor, sent):
+        start_copy(values, piece - values.to(piece.device, non_blocking=True))
 
 
 def _is_finite(tensor: torch.Tensor) -> bool:

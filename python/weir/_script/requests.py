@@ -29,6 +29,10 @@ class Requests:
         """The model's tensors in `slot`."""
         return self._slots[self.slot]
 
+    def get_tensors(self, slot: int) -> Any:
+        """Returns the model's tensors in another slot."""
+        return self._slots[slot]
+
     def wait_for_round(
         self, *, declines: bool, validates: bool = False
     ) -> tuple[dict[str, Any], bytearray] | None:

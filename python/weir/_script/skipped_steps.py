@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import math
+from collections import deque
 from collections.abc import Callable
 from typing import Any
 
@@ -24,7 +25,7 @@ class SkippedSteps:
     def __init__(self, client: int, send_findings: Callable[[], None]) -> None:
         self._client, self._send_findings = client, send_findings
         self._skipped_steps = self._batches = self._bad_batches = 0  # since the last step
-        self._last_overflow: Any = None
+        self._overflows: deque[Any] = deque(maxlen=_MAX_SKIPPED_STEPS)
 
     def watch_scalers(self, count_steps: Callable[[], int]) -> None:
         """Watches every GradScaler. `count_steps` returns the optimiser's steps so far."""
@@ -51,10 +52,13 @@ class SkippedSteps:
             )
 
     def record_overflow(self, overflow: Any) -> None:
-        """Like `record_attempt`. It reads a tensor one step later, when the device has it ready."""
-        before, self._last_overflow = self._last_overflow, overflow
-        if before is not None:
-            self.record_attempt(is_skipped=bool(before))
+        """Like `record_attempt`, for a flag that may be a tensor. Reading it would wait."""
+        self._overflows.append(overflow)
+
+    def read_overflows(self) -> None:
+        """Runs at the end of a round, which waits for the device anyway."""
+        while self._overflows:
+            self.record_attempt(is_skipped=bool(self._overflows.popleft()))
 
     @check
     def record_loss(self, loss: Any) -> None:

@@ -18,8 +18,9 @@ from weir._torch.frozen_tensors import FrozenTensors
 from weir._torch.parallel import to_local
 from weir._torch.pretrained import describe_config
 from weir._torch.roles import Role, assign_roles
-from weir._torch.rounding import add_change
+from weir._torch.rounding import add_rounded_change
 from weir._torch.tensors import Bound, Index, Place, saved_names
+from weir._torch.transfers import await_copies, pin_vector, start_addition, start_copy
 from weir._torch.warm_start import Stored, load_start
 
 Values = Mapping[str, torch.Tensor]
@@ -96,6 +97,7 @@ class Module:
             vector: The flat parameter vector.
 
         """
+        pin_vector(vector, self.local_tensors())
         return [torch.from_numpy(v) for v in self.layout.views(vector)]
 
     def start(self, slot: list[torch.Tensor]) -> None:
@@ -125,6 +127,29 @@ class Module:
         self._save_initial_model()
         for bound, view in zip(self.travelling, slot, strict=True):
             self._write(bound, view)
+        self._await_copies()
+
+    @property
+    def is_stored_exactly(self) -> bool:
+        """Whether `store` writes the module's own values, as it does for the vector's own type."""
+        return all(b.tensor.dtype == b.own.dtype == self._dtype for b in self.travelling)
+
+    def add_change(self, change: list[torch.Tensor], slot: list[torch.Tensor]) -> None:
+        """Moves the module to a new version, and keeps its steps since the last `store`.
+
+        Statistics get the version's values, because a sum could make a variance negative.
+
+        Args:
+            change: The version minus the stored model, in one slot of shared memory.
+            slot: The version, in another slot.
+
+        """
+        for bound, difference, view in zip(self.travelling, change, slot, strict=True):
+            if self._roles[bound] == "param":
+                start_addition(bound.tensor.detach(), difference)
+            else:
+                self._write(bound, view)
+        self._await_copies()
 
     def hold_final_model(self, slot: list[torch.Tensor]) -> Callable[[], None]:
         """Loads the model from a slot that stays as it is, and returns a function to do so again.
@@ -151,6 +176,7 @@ class Module:
                 bound.tensor.data = view
             else:
                 self._write(bound, view)
+        self._await_copies()
 
     def store(self, slot: list[torch.Tensor]) -> None:
         """Writes the trained model into the slot that holds its starting point.
@@ -162,6 +188,7 @@ class Module:
         for bound, view in zip(self.travelling, slot, strict=True):
             if bound.tensor.data_ptr() != view.data_ptr() or not view.numel():
                 self._store_tensor(bound, bound.tensor.detach(), view)
+        self._await_copies()
 
     def local_tensors(self) -> list[torch.Tensor]:
         """Returns the synchronised tensors without a copy: of a sharded one, this rank's shard."""
@@ -180,6 +207,7 @@ class Module:
         """
         for bound, initial in self._initial_buffers.items():
             self._write(bound, values.get(bound.name, initial))
+        await_copies(b.tensor for b in self._initial_buffers)
         for bound, initial in self.frozen.changed.items():
             bound.reset()
             bound.own.copy_(initial)
@@ -251,6 +279,9 @@ class Module:
     def _select(self, *roles: Role) -> list[Bound]:
         return [bound for bound, role in self._roles.items() if role in roles]
 
+    def _await_copies(self) -> None:
+        await_copies(bound.tensor for bound in self.travelling)
+
     def _copy_model(self, slot: list[torch.Tensor]) -> None:
         for view, bound in zip(slot, self.travelling, strict=True):
             view.copy_(bound.own)
@@ -270,14 +301,14 @@ class Module:
         _check_shape(bound.name, tensor.shape, view.shape)
         low = min(tensor.dtype, bound.own.dtype, key=lambda dtype: dtype.itemsize)
         if low.itemsize >= view.dtype.itemsize:
-            view.copy_(tensor)
+            start_copy(view, tensor)
             return
         # Training started from rounded weights. The rounding error must not enter the update.
         if self._roles[bound] == "mean":  # a variance stays positive
             trained, rounded = tensor.to(view), view.to(low).to(view.dtype)
             view.copy_(torch.where(trained == rounded, view, trained))
         else:
-            add_change(view, tensor, low)
+            add_rounded_change(view, tensor, low)
 
     def _lay_out(self, dtype: str) -> Layout:
         for bound in self.travelling:
@@ -325,7 +356,7 @@ class Module:
             bound.reset()
         else:
             bound.own = bound.tensor.data
-        bound.tensor.detach().copy_(values)
+        start_copy(bound.tensor.detach(), values)
 
     def _replace(self, bound: Bound, places: list[Place]) -> None:
         """Binds a name to the tensor that the model has under it now."""

@@ -87,6 +87,7 @@ class DistributedModule(Module):
         """
         self._require_equal_replicas()
         self._collect(slot, self._store_tensor)
+        self._await_copies()
 
     def follow(self, model: Any) -> None:
         """Rebinds the tensors by name if any object in the model has been replaced.
