@@ -16,15 +16,15 @@ from tiers import full
 from torch.optim import lr_scheduler as lr
 
 import weir
-from weir._protocol.budget import RoundBudget
-from weir._protocol.notices import UnsupportedError, take_findings
-from weir._script.local_decisions import warn_of_short_schedule
-from weir._script.schedulers import (
+from weir._join.local_decisions import warn_of_short_schedule
+from weir._join.schedulers import (
     FollowingScheduler,
     check_lengths,
     count_scheduler_calls,
     follow_together,
 )
+from weir._protocol.budget import RoundBudget
+from weir._protocol.notices import UnsupportedError, take_findings
 
 LENGTH = 40
 SCHEDULERS = {

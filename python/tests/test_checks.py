@@ -18,10 +18,10 @@ from sites import SCRIPTS, run_weir
 from tiers import full
 
 import weir
+from weir._join.schedulers import FollowingScheduler
 from weir._protocol import checks, loaded_modules
 from weir._protocol.budget import RoundBudget
 from weir._protocol.notices import take_findings
-from weir._script.schedulers import FollowingScheduler
 
 AXES = script.LOADERS, list(script.SAMPLERS), script.SCHEDULERS, list(script.BATCHES)
 DOUBLE = 0, 2, 3, 1  # in the field of four elements, where xor adds

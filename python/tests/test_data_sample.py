@@ -9,7 +9,7 @@ import pytest
 
 torch = pytest.importorskip("torch")
 
-from weir._prepared.data_sample import sample_data
+from weir._prepare.data_sample import sample_data
 
 TOLERANCE = 0.02  # that of problem.DataSample
 IMAGES = np.random.default_rng(0).random((50, 3, 8, 8), dtype=np.float32)

@@ -11,7 +11,7 @@ from sites import SCRIPTS, run_weir
 from tiers import IS_FULL, full
 
 import weir
-from weir._script.stage_names import is_repeated
+from weir._join.stage_names import is_repeated
 
 
 def train(folder, script="ends.py", *changes, command="sim", status=0, **args):

@@ -12,8 +12,8 @@ from sites import run_weir
 from tiers import full
 
 import weir
-from weir._prepared import step_timer
-from weir._prepared.rate_factor import PRIVATE_FIELDS, RateFactor, has_usual_rate
+from weir._prepare import step_timer
+from weir._prepare.rate_factor import PRIVATE_FIELDS, RateFactor, has_usual_rate
 
 
 @pytest.mark.parametrize("form", ["plain", "closure", "named"])

@@ -13,9 +13,9 @@ torch = pytest.importorskip("torch")
 from joins_habits import train
 
 import weir
+from weir._join.optimizers import Schedule
 from weir._protocol import notices
-from weir._script.losses import Losses
-from weir._script.optimizers import Schedule
+from weir._round.losses import Losses
 from weir.running import binary
 
 SCRIPT = Path(__file__).parent / "trainers/joins_habits.py"

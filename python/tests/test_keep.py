@@ -15,9 +15,9 @@ from torch.utils.data import DataLoader, DistributedSampler
 from warned import take_warnings
 
 import weir
-from weir._prepared.kept import adapt_kept
+from weir._prepare.kept import adapt_kept
 from weir._protocol.notices import UnsupportedError
-from weir._script.training_state import Kept, record_first_round
+from weir._round.training_state import Kept, record_first_round
 from weir._torch.binding import Module
 from weir._torch.ranks import Ranks
 

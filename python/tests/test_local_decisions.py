@@ -11,9 +11,9 @@ torch = pytest.importorskip("torch")
 from sites import run_weir
 
 import weir
+from weir._join.local_decisions import warn_of_early_stopping
 from weir._protocol.notices import take_findings
-from weir._script.local_decisions import warn_of_early_stopping
-from weir._script.skipped_steps import SkippedSteps
+from weir._round.skipped_steps import SkippedSteps
 
 
 def test_early_stopping_is_named_if_there_are_other_clients():

@@ -10,7 +10,7 @@ import pytest
 
 torch = pytest.importorskip("torch")
 
-from weir._prepared.output_folders import LightningOutput, TransformersOutput
+from weir._prepare.output_folders import LightningOutput, TransformersOutput
 from weir._protocol.notices import take_findings
 
 

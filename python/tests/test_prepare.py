@@ -15,12 +15,12 @@ from torch.optim import lr_scheduler as lr
 from torch.utils.data import DataLoader, DistributedSampler, Subset, WeightedRandomSampler
 
 import weir
-from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import SiteBatches
-from weir._prepared.data_description import describe_data
-from weir._prepared.kept import adapt_kept
-from weir._prepared.schedulers import TimelineSchedulers
-from weir._prepared.validations import Validations
+from weir._prepare.boundaries import Boundaries
+from weir._prepare.data import SiteBatches
+from weir._prepare.data_description import describe_data
+from weir._prepare.kept import adapt_kept
+from weir._prepare.schedulers import TimelineSchedulers
+from weir._prepare.validations import Validations
 from weir._protocol.notices import UnsupportedError, take_findings
 
 

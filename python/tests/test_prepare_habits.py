@@ -16,11 +16,11 @@ from tiers import find_tool, full
 from torch.utils.data import DataLoader
 
 import weir
-from weir._prepared.average import find_averages
-from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import SiteBatches, rewind_batches
-from weir._prepared.loop import _check_arguments
-from weir._prepared.numbering import DrySteps, choose_steps, rank_step
+from weir._prepare.average import find_averages
+from weir._prepare.boundaries import Boundaries
+from weir._prepare.data import SiteBatches, rewind_batches
+from weir._prepare.loop import _check_arguments
+from weir._prepare.numbering import DrySteps, choose_steps, rank_step
 from weir._protocol.notices import UnsupportedError, take_findings
 
 

@@ -1,6 +1,6 @@
 """Pins the private parts of transformers and Lightning that `prepare` relies on.
 
-A failure means that the library has changed: adapt weir/_prepared, run the cells
+A failure means that the library has changed: adapt weir/_prepare, run the cells
 `composed/prepare-*` of the conformance suite, and update docs/install.md.
 """
 
@@ -12,7 +12,7 @@ import pytest
 
 def test_the_trainer_of_transformers_has_the_replaced_methods():
     transformers = pytest.importorskip("transformers")
-    from weir._prepared.hf import PRIVATE_METHODS
+    from weir._prepare.hf import PRIVATE_METHODS
 
     loop = inspect.getsource(transformers.Trainer._inner_training_loop)
     loop += inspect.getsource(transformers.Trainer._run_epoch)
@@ -28,7 +28,7 @@ def test_the_trainer_of_transformers_has_the_replaced_methods():
 
 def test_the_trainer_of_lightning_has_the_private_fields():
     lightning = pytest.importorskip("lightning")
-    from weir._prepared.lightning import PRIVATE_FIELDS
+    from weir._prepare.lightning import PRIVATE_FIELDS
 
     assert operator.attrgetter(*PRIVATE_FIELDS)(lightning.Trainer(logger=False))
     assert (

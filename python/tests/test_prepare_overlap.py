@@ -16,12 +16,12 @@ torch = pytest.importorskip("torch")
 from sites import run_weir
 
 import weir
-from weir._prepared.boundaries import Boundaries
-from weir._prepared.requests import TimelineRequests
-from weir._prepared.schedulers import TimelineSchedulers
-from weir._prepared.timeline import Timeline
+from weir._prepare.boundaries import Boundaries
+from weir._prepare.requests import TimelineRequests
+from weir._prepare.schedulers import TimelineSchedulers
+from weir._prepare.timeline import Timeline
 from weir._protocol.notices import take_findings
-from weir._script.large_state import LargeState
+from weir._round.large_state import LargeState
 
 # Every step adds 1 to the weight, so that the model counts the steps that have reached it.
 COUNTER = """

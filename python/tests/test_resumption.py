@@ -35,7 +35,7 @@ def test_a_script_says_where_it_has_continued(tmp_path, action, state, first_ste
     source = f"""
 import types, weir
 {action}
-from weir._script.resumption import find_first_step
+from weir._join.resumption import find_first_step
 print(find_first_step([types.SimpleNamespace(state={{"weight": {state}}})]))"""
     variables = {"WEIR_PREVIOUS_START": str(time.time_ns() - 10**12)}
     variables["WEIR_KEEP"] = str(tmp_path.resolve() / "keep")

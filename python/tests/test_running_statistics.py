@@ -10,7 +10,7 @@ torch = pytest.importorskip("torch")
 from sites import run_weir
 
 import weir
-from weir._prepared.running_statistics import RunningStatistics
+from weir._prepare.running_statistics import RunningStatistics
 
 BATCH = torch.tensor([[3.0], [3.2]])
 

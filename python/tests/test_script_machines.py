@@ -15,7 +15,7 @@ torch = pytest.importorskip("torch")
 from sites import run_weir
 from tiers import full
 
-from weir._prepared import devices
+from weir._prepare import devices
 from weir._protocol.notices import take_findings
 from weir.running import binary
 

@@ -10,9 +10,9 @@ pytest.importorskip("lightning")
 import torch
 
 import weir.lightning
-from weir._script.callbacks import should_finish
-from weir._script.ending import Ending
-from weir._script.stages import will_train_again
+from weir._join.callbacks import should_finish
+from weir._join.stages import will_train_again
+from weir._round.ending import Ending
 
 LIBRARY = """
 class Trainer:

@@ -7,12 +7,12 @@ import pytest
 
 torch = pytest.importorskip("torch")
 
-from weir._prepared.boundaries import Boundaries
-from weir._prepared.data import SiteBatches
-from weir._prepared.epoch_placement import EpochPlacement
-from weir._prepared.schedulers import TimelineSchedulers
-from weir._prepared.state080 import convert_states
-from weir._script import training_state
+from weir._prepare.boundaries import Boundaries
+from weir._prepare.data import SiteBatches
+from weir._prepare.epoch_placement import EpochPlacement
+from weir._prepare.schedulers import TimelineSchedulers
+from weir._prepare.state080 import convert_states
+from weir._round import training_state
 
 
 def test_the_state_of_080_fits_todays_loop():

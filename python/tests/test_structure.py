@@ -35,3 +35,11 @@ def test_the_import_loads_no_library():
     source = 'import sys, weir; assert "torch" not in sys.modules'
     environment = os.environ | {"PYTHONPATH": str(PACKAGE.parent)}
     subprocess.run([sys.executable, "-c", source], env=environment, check=True)
+
+
+def test_join_and_prepare_share_only_the_parts_of_a_round():
+    for name, path in MODULES.items():
+        part = name.split(".")[1:2]
+        used = {module.split(".")[1] for module in list_imports(path) if module.startswith("weir.")}
+        if part in (["_join"], ["_prepare"], ["_round"]):
+            assert not used & {"_join", "_prepare"} - {*part}, name

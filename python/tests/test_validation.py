@@ -9,9 +9,9 @@ torch = pytest.importorskip("torch")
 
 from torch.utils.data import DataLoader
 
+from weir._join import validation
 from weir._protocol import notices
-from weir._script import validation
-from weir._script.written_files import watch_files
+from weir._round.written_files import watch_files
 from weir._torch.ranks import Ranks
 
 ROWS = torch.linspace(-1, 1, 20).reshape(10, 2)

@@ -18,10 +18,10 @@ from torch import nn
 from warned import take_warnings
 
 import weir
+from weir._join import shared_files
+from weir._join.optimizers import Optimizers, Schedule
 from weir._protocol.notices import UnsupportedError
-from weir._script import shared_files
-from weir._script.copies import EarlyCopies, EvaluationWatch
-from weir._script.optimizers import Optimizers, Schedule
+from weir._round.copies import EarlyCopies, EvaluationWatch
 from weir._torch.binding import Module
 from weir._torch.rounding import add_change
 
@@ -78,7 +78,7 @@ def test_a_copy_that_misses_the_start_is_named(copy_kind):
 
 def test_a_folder_that_another_process_has_claimed_is_named(tmp_path):
     def claim_elsewhere(folder):
-        source = f"from weir._script.shared_files import *; claim_folder({str(folder)!r}, 'dir')"
+        source = f"from weir._join.shared_files import *; claim_folder({str(folder)!r}, 'dir')"
         return subprocess.run(
             [sys.executable, "-c", source], capture_output=True, check=True
         ).stderr

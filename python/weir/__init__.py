@@ -11,7 +11,7 @@ An existing script needs `weir.prepare` and `weir run`. For sites with their own
 run with `weir.join()`.
 """
 
-from weir._prepared import startup as _startup
+from weir._prepare import startup as _startup
 from weir.cycle import Cycle
 from weir.joined import Joined, join
 from weir.partition import split

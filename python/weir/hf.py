@@ -11,16 +11,16 @@ import torch
 import transformers
 from transformers.trainer_pt_utils import find_batch_size
 
-from weir._prepared.alone import AloneRecord
-from weir._prepared.site import Site
+from weir._join.callbacks import add_default_evaluation, should_finish
+from weir._join.local_decisions import warn_of_early_stopping
+from weir._join.shared_files import claim_folder
+from weir._join.validation import validate_transformers
+from weir._prepare.alone import AloneRecord
+from weir._prepare.site import Site
 from weir._protocol import semantics
 from weir._protocol.checks import check
 from weir._protocol.launch import is_in_run
 from weir._protocol.notices import UnsupportedError, warn
-from weir._script.callbacks import add_default_evaluation, should_finish
-from weir._script.local_decisions import warn_of_early_stopping
-from weir._script.shared_files import claim_folder
-from weir._script.validation import validate_transformers
 from weir._torch.parallel import DEEPSPEED, SUPPORTED
 from weir.cycle import Cycle
 from weir.joined import Joined, size
@@ -40,7 +40,7 @@ def prepare(trainer: transformers.Trainer, *, keep: Sequence[Any] = ()) -> trans
         The same trainer.
 
     """
-    from weir._prepared import hf as prepared  # the callback works with older libraries
+    from weir._prepare import hf as prepared  # the callback works with older libraries
 
     if not is_in_run():
         if (record := AloneRecord()).is_wanted:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, NoReturn
 
+from weir._join import resumption  # noqa: F401  it watches files from now on
 from weir._protocol.budget import read_budget
 from weir._protocol.connection import Connection, check_round_metrics
 from weir._protocol.launch import (
@@ -20,18 +21,17 @@ from weir._protocol.launch import (
 from weir._protocol.notices import UnsupportedError, warn
 from weir._protocol.unread_keys import UnreadKeys
 from weir._protocol.wire import Wire
-from weir._script import resumption  # noqa: F401  it watches files from now on
-from weir._script.ending import Ending
-from weir._script.evaluation import Evaluator
-from weir._script.handshake import Handshake
-from weir._script.job import unwrap_model
-from weir._script.losses import RoundReport
-from weir._script.requests import Requests
+from weir._round.ending import Ending
+from weir._round.evaluation import Evaluator
+from weir._round.handshake import Handshake
+from weir._round.job import unwrap_model
+from weir._round.losses import RoundReport
+from weir._round.requests import Requests
 from weir._torch.opacus_noise import NoiseGuard
 from weir.cycle import Cycle
 
 if TYPE_CHECKING:  # it imports torch
-    from weir._script.rounds import Rounds
+    from weir._join.rounds import Rounds
 
 Metrics = Mapping[str, float | None]
 
@@ -210,8 +210,8 @@ class Joined:
                 `over`. The callbacks take True, and then train beyond the trainer's own length.
 
         """
-        from weir._script.optimizers import unwrap_optimizer
-        from weir._script.rounds import RoundOptions, Rounds
+        from weir._join.rounds import RoundOptions, Rounds
+        from weir._torch.optimizers import unwrap_optimizer
 
         given = optimizer if isinstance(optimizer, list | tuple) else [optimizer]
         optimizers = [unwrap_optimizer(o) for o in given]
@@ -259,7 +259,7 @@ class Joined:
         )
         self._follow_budget(rounds, follow_budget)
         if self._follows_budget and self._budget is not None and follow_budget:
-            from weir._script.local_decisions import warn_of_short_schedule
+            from weir._join.local_decisions import warn_of_short_schedule
 
             warn_of_short_schedule(
                 rounds.progress.schedulers,
@@ -345,7 +345,7 @@ class Joined:
             )
 
     def _follow_budget(self, rounds: Rounds, lengths: Any) -> None:
-        from weir._script.schedulers import check_lengths
+        from weir._join.schedulers import check_lengths
 
         if lengths is None or lengths is False:
             return
@@ -449,12 +449,12 @@ class _Standalone(Joined):
     def progress(self) -> float | None:
         if not self._lengths:
             return None
-        from weir._script.schedulers import count_steps
+        from weir._join.schedulers import count_steps
 
         return min(1.0, max(count_steps(s) / length for s, length in self._lengths.items()))
 
     def attach(self, model: Any, optimizer: Any, *, follow_budget: Any = None, **_: Any) -> None:
-        from weir._script.schedulers import check_lengths
+        from weir._join.schedulers import check_lengths
 
         self._lengths = check_lengths(follow_budget or {})
 

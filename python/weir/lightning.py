@@ -13,16 +13,11 @@ from typing import Any
 
 import torch
 
-from weir._prepared.alone import AloneRecord
-from weir._prepared.site import Site
-from weir._protocol.checks import check
-from weir._protocol.launch import is_in_run
-from weir._protocol.notices import UnsupportedError, warn
-from weir._script.callbacks import add_default_evaluation, should_finish
-from weir._script.local_decisions import warn_of_early_stopping
-from weir._script.schedulers import StepCalls, count_scheduler_calls
-from weir._script.shared_files import claim_folder
-from weir._script.validation import (
+from weir._join.callbacks import add_default_evaluation, should_finish
+from weir._join.local_decisions import warn_of_early_stopping
+from weir._join.schedulers import StepCalls, count_scheduler_calls
+from weir._join.shared_files import claim_folder
+from weir._join.validation import (
     LIGHTNING_PACKAGES,
     count_samples,
     find_validation_data,
@@ -30,6 +25,11 @@ from weir._script.validation import (
     replace_attributes,
     validate_lightning,
 )
+from weir._prepare.alone import AloneRecord
+from weir._prepare.site import Site
+from weir._protocol.checks import check
+from weir._protocol.launch import is_in_run
+from weir._protocol.notices import UnsupportedError, warn
 from weir._torch.parallel import DEEPSPEED
 from weir.cycle import Cycle
 from weir.joined import Joined, size
@@ -59,7 +59,7 @@ def prepare(trainer: Any, *, keep: Sequence[Any] = ()) -> Any:
         The same trainer.
 
     """
-    from weir._prepared import lightning as prepared  # the callback works with older libraries
+    from weir._prepare import lightning as prepared  # the callback works with older libraries
 
     base = import_lightning(trainer, "callbacks").Callback
     if is_in_run():

@@ -9,13 +9,13 @@ from contextlib import closing
 from types import FrameType
 from typing import TYPE_CHECKING, Any
 
-from weir._prepared.alone_loop import AloneLoop
-from weir._prepared.site import Site
+from weir._prepare.alone_loop import AloneLoop
+from weir._prepare.site import Site
 from weir._protocol.launch import is_in_run
 
 if TYPE_CHECKING:  # they import torch
-    from weir._prepared.epoch_loop import EpochLoop
-    from weir._prepared.loop import Loop
+    from weir._prepare.epoch_loop import EpochLoop
+    from weir._prepare.loop import Loop
 
 
 def prepare(
@@ -48,7 +48,7 @@ def prepare(
     if not is_in_run():
         return Loader(loader, None, optimizer)
     site = Site()  # first, so that weir learns of any error
-    from weir._prepared.loop import Loop
+    from weir._prepare.loop import Loop
 
     return Loader(loader, Loop(site, model, optimizer, loader, schedulers, keep, ema), optimizer)
 
@@ -97,7 +97,7 @@ class Loader:
         numbers, loop, frame = _to_range(count, stop), self._begin_loop(), sys._getframe(1)
         if loop is None:
             return self._alone.run_epochs(numbers)
-        from weir._prepared.epoch_loop import EpochLoop
+        from weir._prepare.epoch_loop import EpochLoop
 
         self._epochs = EpochLoop(loop, numbers, every)
         return _watch_break(self._epochs.run(frame), loop.stop_early)
@@ -118,7 +118,7 @@ class Loader:
         numbers, loop = _to_range(start, stop), self._begin_loop()
         if loop is None:
             return self._alone.run_steps(numbers)
-        from weir._prepared.step_loop import StepLoop
+        from weir._prepare.step_loop import StepLoop
 
         steps = StepLoop(loop, "range", numbers, every).run(sys._getframe(1))
         return _watch_break(steps, loop.stop_early)
@@ -137,7 +137,7 @@ class Loader:
         numbers, loop, frame = _to_range(count, stop), self._begin_loop(), sys._getframe(1)
         if loop is None:
             return _add_batches(self._alone.run_steps(numbers), _repeat(self._alone))
-        from weir._prepared.step_loop import StepLoop
+        from weir._prepare.step_loop import StepLoop
 
         loop.count_batches("steps")
         steps = StepLoop(loop, "steps", numbers, every).run(frame)

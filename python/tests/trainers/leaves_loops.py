@@ -3,8 +3,8 @@
 import contextlib
 import sys
 
-from weir._prepared.kept import adapt_kept
-from weir._script.ending import ExitStatus
+from weir._prepare.kept import adapt_kept
+from weir._round.ending import ExitStatus
 from weir.prepared import _add_batches, _watch_break
 
 shared = 1

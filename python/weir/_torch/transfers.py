@@ -24,7 +24,7 @@ def pin_vector(vector: NDArray[Any], tensors: Iterable[torch.Tensor]) -> None:
     if (device := next((t.device for t in tensors if t.is_cuda), None)) is None:
         return
     portable = 1  # cudaHostRegisterPortable: for all GPUs
-    runtime: Any = torch.cuda.cudart()  # type: ignore[no-untyped-call]
+    runtime: Any = torch.cuda.cudart()
     with torch.cuda.device(device):
         if int(runtime.cudaHostRegister(vector.ctypes.data, vector.nbytes, portable)):
             # Copies work without. The next kernel reports this failure, and so clears it.

@@ -1,0 +1,1 @@
+"""What `weir.join` and `weir.prepare` share: the connection, the exchange and the kept state."""
