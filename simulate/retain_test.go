@@ -13,7 +13,7 @@ import (
 	"weir/problem"
 )
 
-// fileKeeper is a problem whose client states name files. It names them as weir.kept does, and
+// fileKeeper is a problem whose client states name files. It names them as keep does, and
 // removes all that it was not told to retain.
 type fileKeeper struct {
 	problem.Problem[float32]

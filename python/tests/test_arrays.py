@@ -8,6 +8,7 @@ from admm import Share
 from warned import list_texts
 
 import weir
+from weir._protocol import state_codec
 from weir._protocol.array_model import match_statistics
 
 
@@ -43,7 +44,7 @@ def test_state_holds_what_the_client_saw(serve):
     host.work(client=2, slot=1)
     host.receive("done")
     np.testing.assert_array_equal(host.slots[1], [2] * 6 + [0] * 10 + [3] * 5)
-    assert weir.state.decode(bytearray(host.state))["seen"].tolist() == [1] * 5
+    assert state_codec.decode(bytearray(host.state))["seen"].tolist() == [1] * 5
 
 
 def test_admm_converges(serve):

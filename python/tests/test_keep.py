@@ -16,6 +16,7 @@ from warned import take_warnings
 
 import weir
 from weir._prepare.kept import adapt_kept
+from weir._protocol import state_codec
 from weir._protocol.notices import UnsupportedError
 from weir._round.training_state import Kept, record_first_round
 from weir._torch.binding import Module
@@ -180,7 +181,7 @@ def test_unusable_states_are_named(folder):
     with pytest.raises(UnsupportedError, match="state of SGD, but the script keeps SGD, Cycle"):
         Script(weir.Cycle([1])).begin(state)
     with pytest.raises(UnsupportedError, match="from another program"):
-        Script().begin(weir.state.encode({"kept": "../round-1"}))
+        Script().begin(state_codec.encode({"kept": "../round-1"}))
     with pytest.raises(UnsupportedError, match=r"keep weir\.Cycle\(loader\)"):
         Script(DataLoader([1]))
     file = folder / "round-1/rank-0.pt"

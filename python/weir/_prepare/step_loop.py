@@ -80,9 +80,10 @@ class StepLoop:
             return
         is_last = timeline.position >= timeline.boundaries.steps
         with self._loop.run_dry_iteration(is_validation=True):
+            undo_step = timeline.steps.on_step
 
             def pass_last_step() -> None:  # a checkpoint after the step has the schedule's state
-                self._loop.restore_buffers()
+                undo_step()
                 self._loop.schedulers.move_to(timeline.position, 0)
 
             timeline.steps.on_step = pass_last_step

@@ -97,7 +97,7 @@ _MAX_DEPTH = 8  # objects may refer to each other
 
 
 def _encode(value: Any, depth: int = 0) -> tuple[str, Any]:
-    """Returns a value as a pair of its kind and what `weir.state` can store. Nothing is pickled."""
+    """Returns a value as a pair of its kind and what a state can hold. Nothing is pickled."""
     torch = sys.modules.get("torch")
     if value is None or isinstance(value, bool | int | float | str | np.number | np.bool_):
         return "plain", value
