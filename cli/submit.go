@@ -191,7 +191,7 @@ func (c *submitCmd) packForSites(ctx context.Context, term console.Terminal, l *
 	if c.DryRun { // it lists the tables with the other files
 		return b, nil
 	}
-	if names := b.ListWithheldEnvFiles(); len(names) > 0 {
+	if names := b.Withheld; len(names) > 0 {
 		fmt.Fprintf(term.Err, "weir: warning: not sent to the sites, since such files hold secrets: %s; if the trainer reads one, "+
 			"add its name to problem.command, or have each site set env in its site.yaml\n", display.ReplaceUnprintable(words.ShortList(names)))
 	}

@@ -30,6 +30,8 @@ type Bundle struct {
 	referencedFiles []referencedFile
 	// LeftOut names the files and folders that are not copied for other machines.
 	LeftOut []string
+	// Withheld names those of them that PrepareForSites has left out because they hold secrets.
+	Withheld []string
 }
 
 // referencedFile is a file that a config key refers to.

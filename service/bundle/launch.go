@@ -53,7 +53,7 @@ func PackForLaunch(file string, cfg config.Config, s Selection) (Bundle, error) 
 	if s.IsShared {
 		for i := range b.Files {
 			f := &b.Files[i]
-			if f.Link = f.Link || isEnvFile(f.Name); f.Link {
+			if f.Link = f.Link || f.holdsSecrets(); f.Link {
 				b.LeftOut = append(b.LeftOut, f.Name)
 			}
 		}

@@ -237,24 +237,17 @@ func (b *Bundle) PrepareForSites(config string) (err error) {
 		if f.Link && i >= 0 && err == nil {
 			err = &UnsentFileError{Key: b.referencedFiles[i].key, Name: b.referencedFiles[i].name}
 		}
-		leftOut := f.Link || i < 0 && isEnvFile(f.Name)
+		isWithheld := i < 0 && f.holdsSecrets()
+		if isWithheld {
+			b.Withheld = append(b.Withheld, f.Name)
+		}
+		leftOut := f.Link || isWithheld
 		if leftOut {
 			b.LeftOut = append(b.LeftOut, f.Name)
 		}
 		return leftOut || f.sourcePath == configPath
 	})
 	return err
-}
-
-// ListWithheldEnvFiles returns the files of environment variables that PrepareForSites has excluded.
-func (b *Bundle) ListWithheldEnvFiles() []string {
-	return slices.DeleteFunc(slices.Clone(b.LeftOut), func(name string) bool { return !isEnvFile(name) })
-}
-
-// isEnvFile reports whether a file's name marks it as a file of environment variables.
-func isEnvFile(name string) bool {
-	base := path.Base(name)
-	return base == ".env" || base == ".envrc" || strings.HasPrefix(base, ".env.")
 }
 
 // DescribeSize describes the number and total size of the copied files, such as "3 files, 38 kB".

@@ -45,7 +45,7 @@ func TestWhatTravelsToSites(t *testing.T) {
 			}
 			continue
 		}
-		if withheld := b.ListWithheldEnvFiles(); slices.Contains(withheld, ".env") == strings.HasPrefix(c.travels, ".env") ||
+		if withheld := b.Withheld; slices.Contains(withheld, ".env") == strings.HasPrefix(c.travels, ".env") ||
 			slices.Contains(withheld, "ignored.safetensors") {
 			t.Errorf("%s: the warning names %q", c.set, withheld)
 		}
