@@ -114,6 +114,34 @@ def test_a_pause_loses_nothing(hooks):
     assert count_steps(restart(state.state_dict(), hooks)) == 3 and not take_findings()
 
 
+@pytest.mark.parametrize("has_file", [False, True])
+def test_moments_that_have_diverged_are_neither_written_nor_kept(hooks, has_file):
+    optimizer = make_adam(0)
+    state, (weight,) = LargeState([optimizer], hooks), optimizer.param_groups[0]["params"]
+    for gradient in [1.0] * has_file + [float("nan")]:
+        weight.grad = torch.full((3,), gradient)
+        optimizer.step()
+        state.record_update(10)
+        state.flush()
+    state.load_state_dict(state.state_dict())  # as after a round that has not counted
+    assert count_steps(optimizer) == has_file and not take_findings()
+    assert all(moments["exp_avg"].isfinite().all() for moments in optimizer.state.values())
+
+
+def test_a_loaders_ended_worker_does_not_interrupt_the_write(hooks):
+    def raise_as_torch_does(*_):
+        raise RuntimeError("DataLoader worker is killed by signal: Terminated")
+
+    hooks.callback(signal.signal, signal.SIGCHLD, signal.signal(signal.SIGCHLD, raise_as_torch_does))
+    optimizer = make_adam(3)
+    state = LargeState([optimizer], hooks)
+    optimizer.register_state_dict_pre_hook(lambda _: signal.raise_signal(signal.SIGCHLD))
+    state.record_update(30)
+    state.flush()
+    assert count_steps(restart(state.state_dict(), hooks)) == 3
+    assert signal.getsignal(signal.SIGCHLD) is raise_as_torch_does
+
+
 def test_a_full_disk_only_warns(hooks, tmp_path):
     (tmp_path / "optimizers.partial").symlink_to("/dev/full")
     state = LargeState([make_adam(3)], hooks)

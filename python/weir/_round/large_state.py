@@ -7,8 +7,8 @@ import os
 import signal
 import threading
 import time
-from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from types import FrameType
 from typing import Any
@@ -34,6 +34,8 @@ class LargeState:
         self._path = Path(os.environ["WEIR_KEEP"], _FILE)
         self._position = 0  # of the newest update, on the timeline
         self._is_written = self._is_new_process = True
+        # Usually empty. They replace moments that have diverged, until the file has later ones.
+        self._first_states = [_copy_to_host(o.state_dict()) for o in self.optimizers]
         self._is_flushing = False
         self._due = time.monotonic() + _MIN_INTERVAL_SECONDS
         self._writer: threading.Thread | None = None
@@ -58,11 +60,12 @@ class LargeState:
     def flush(self) -> None:
         """Writes the present moments, before the process ends."""
         self._is_flushing = True
-        if self._writer is not None:
-            self._writer.join()
-        if not self._is_written:
-            states = [optimizer.state_dict() for optimizer in self.optimizers]
-            self._write(states, self._position, time.monotonic())
+        with _ignore_ended_children():
+            if self._writer is not None:
+                self._writer.join()
+            if not self._is_written:
+                states = [optimizer.state_dict() for optimizer in self.optimizers]
+                self._write(states, self._position, time.monotonic())
         self._is_written, self._is_flushing = True, False
 
     def state_dict(self) -> dict[str, Any]:
@@ -71,10 +74,12 @@ class LargeState:
         return {"position": self._position, "settings": settings}
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
-        """Returns to saved settings. Only a new process has no better moments than the file."""
+        """Returns to saved settings. The live moments are better than the file's, if finite."""
         self._position = state["position"]
         if self._is_new_process and self._position:
             self._is_new_process = False
+            self._warn_if_older(self._read_moments())
+        elif not all(_is_finite(optimizer.state) for optimizer in self.optimizers):
             self._read_moments()
         for group, settings in zip(self._list_groups(), state["settings"], strict=True):
             group.update(settings)
@@ -82,13 +87,19 @@ class LargeState:
     def _list_groups(self) -> list[dict[str, Any]]:
         return [group for optimizer in self.optimizers for group in optimizer.param_groups]
 
-    def _read_moments(self) -> None:
-        position = 0
+    def _read_moments(self) -> int:
+        """Gives the optimisers the newest saved moments, and returns their position."""
+        if self._writer is not None:
+            self._writer.join()
         if self._path.exists():
             saved = torch.load(self._path, "cpu", weights_only=False)  # this script has written it
-            for optimizer, state in zip(self.optimizers, saved["states"], strict=True):
-                optimizer.load_state_dict(state)
-            position = saved["position"]
+        else:
+            saved = {"position": 0, "states": _copy_to_host(self._first_states)}
+        for optimizer, state in zip(self.optimizers, saved["states"], strict=False):
+            optimizer.load_state_dict(state)
+        return int(saved["position"])
+
+    def _warn_if_older(self, position: int) -> None:
         if position < self._position:
             warn(
                 "optimizer_state_older",
@@ -98,6 +109,8 @@ class LargeState:
             )
 
     def _write(self, states: list[Any], position: int, began: float) -> None:
+        if not all(_is_finite(state.get("state", {})) for state in states):
+            return  # the round does not count, and the file must be able to repair it
         partial = self._path.with_suffix(".partial")
         try:
             with partial.open("wb") as file:
@@ -105,6 +118,7 @@ class LargeState:
                 file.flush()
                 os.fsync(file.fileno())
             partial.replace(self._path)
+            self._first_states = []
         except (OSError, RuntimeError) as error:  # torch reports a full disk as a RuntimeError
             partial.unlink(missing_ok=True)
             warn(
@@ -130,6 +144,27 @@ class LargeState:
         is_main_thread = threading.current_thread() is threading.main_thread()
         if is_main_thread and signal.getsignal(signal.SIGTERM) == self._handle_termination:
             signal.signal(signal.SIGTERM, self._earlier_handler or signal.SIG_DFL)
+
+
+@contextmanager
+def _ignore_ended_children() -> Iterator[None]:
+    """SIGTERM ends a loader's workers too, for which torch's handler of SIGCHLD raises an error."""
+    handler = signal.getsignal(signal.SIGCHLD)
+    if threading.current_thread() is not threading.main_thread() or not callable(handler):
+        yield
+        return
+    signal.signal(signal.SIGCHLD, lambda *_: None)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGCHLD, handler)
+
+
+def _is_finite(state: Mapping[Any, Any]) -> bool:
+    """Looks at an optimiser's moments. A scalar, such as a best value so far, may be infinite."""
+    values = (x for entry in state.values() if isinstance(entry, dict) for x in entry.values())
+    moments = (x for x in values if isinstance(x, torch.Tensor) and x.ndim and not x.is_sparse)
+    return all(bool(x.isfinite().all()) for x in moments)
 
 
 def _copy_to_host(value: Any) -> Any:
