@@ -1,4 +1,4 @@
-"""Scripts on a real GPU, with the script alone as the oracle. tests/README.md has the command."""
+"""Scripts on a real GPU, with the script alone as the oracle."""
 
 import json
 import subprocess
