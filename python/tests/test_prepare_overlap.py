@@ -132,7 +132,9 @@ def test_a_loaders_ended_worker_does_not_interrupt_the_write(hooks):
     def raise_as_torch_does(*_):
         raise RuntimeError("DataLoader worker is killed by signal: Terminated")
 
-    hooks.callback(signal.signal, signal.SIGCHLD, signal.signal(signal.SIGCHLD, raise_as_torch_does))
+    hooks.callback(
+        signal.signal, signal.SIGCHLD, signal.signal(signal.SIGCHLD, raise_as_torch_does)
+    )
     optimizer = make_adam(3)
     state = LargeState([optimizer], hooks)
     optimizer.register_state_dict_pre_hook(lambda _: signal.raise_signal(signal.SIGCHLD))
