@@ -84,5 +84,6 @@ func (c *MethodsCmd) measureConfig(ctx context.Context, term console.Terminal, n
 		return none, err
 	}
 	w.Model.UseCores(runtime.GOMAXPROCS(0), forkjoin.RunAll)
+	w.Encoder.UseCores(forkjoin.CountBackgroundCores(runtime.GOMAXPROCS(0)), forkjoin.RunAll)
 	return w.Measure(ctx, name, c.Reps)
 }

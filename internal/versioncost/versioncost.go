@@ -40,9 +40,9 @@ type Result struct {
 
 // Workload is a server's model, with the clients that update it and a worker that downloads it.
 type Workload struct {
-	Model *ledger.Model[float32]
+	Model   *ledger.Model[float32]
+	Encoder *compress.Encoder[float32]
 
-	encoder           *compress.Encoder[float32]
 	memories          [clients]*compress.Memory[float32]
 	random            *rand.Rand
 	noise             []float32 // every update is a rotation of this vector
@@ -62,7 +62,7 @@ func New(c config.Config, n int) (*Workload, error) {
 		return nil, err
 	}
 	vec.Scale(w.noise, updateScale)
-	w.Model, w.encoder, w.downloaded = m.Model, m.Model.Codec().NewEncoder(), vec.Clone(m.Model.Newest().X)
+	w.Model, w.Encoder, w.downloaded = m.Model, m.Model.Codec().NewEncoder(), vec.Clone(m.Model.Newest().X)
 	for i := range w.memories {
 		w.memories[i] = m.Model.Codec().NewMemory(0)
 	}
@@ -113,7 +113,7 @@ func (w *Workload) sendUpdate(client uint32) (err error) {
 	moved := copy(w.delta, w.noise[w.random.IntN(len(w.noise)):])
 	copy(w.delta[moved:], w.noise)
 	id := compress.ID{Client: client, Seq: w.Model.Newest().Number + 1}
-	w.watch.timeStage("encode", func() { w.update, _, err = w.encoder.Encode(w.update[:0], id, w.memories[client], w.delta) })
+	w.watch.timeStage("encode", func() { w.update, _, err = w.Encoder.Encode(w.update[:0], id, w.memories[client], w.delta) })
 	if err == nil {
 		w.watch.timeStage("update", func() { err = w.admitUpdate(id) })
 	}
