@@ -2,6 +2,7 @@
 
 import json
 import sys
+from itertools import pairwise
 
 import pytest
 
@@ -42,5 +43,10 @@ def test_a_round_copies_the_model_once_in_each_direction_and_no_step_waits(tmp_p
     for moved in zip(*steps, strict=True):
         copies = sum(count // MODEL_SIZE for count in moved)
         assert rounds - 2 <= copies < 1.5 * rounds  # the last validation has some too
-    within_rounds = [out for out, into in steps[TIMED_STEPS + 1 :] if max(out, into) < MODEL_SIZE]
+    # The step that follows a download is timed singly too, since it may start the loader's workers.
+    within_rounds = [
+        out
+        for (_, downloaded), (out, into) in pairwise(steps[TIMED_STEPS:])
+        if max(downloaded, out, into) < MODEL_SIZE
+    ]
     assert len(within_rounds) > len(steps) / 2 and not any(within_rounds)
