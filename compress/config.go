@@ -8,7 +8,7 @@ type Config struct {
 	Feedback   Feedback   `yaml:"feedback" doc:"error feedback: how a client compensates for the compression error"`
 	Down       Down       `yaml:"down" doc:"downlink compression of the model versions sent to clients"`
 
-	MinParameters int `yaml:"min_parameters" before:"0" method:"-" doc:"model size from which compression applies, with problem.asynchronous; a smaller model's updates and versions are sent exactly"`
+	MinParameters int `yaml:"min_parameters" before:"0" method:"-" doc:"model size from which compression applies, with problem.prepared; a smaller model's updates and versions are sent exactly"`
 
 	// Means is the number of trailing coordinates that hold statistics, such as BatchNorm's. They
 	// are sent uncompressed. The problem determines it, so it is not a config key.

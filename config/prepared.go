@@ -58,6 +58,10 @@ func (c *Config) derivePreparedDefaults(d impliedDefaults) {
 	for _, setting := range []string{"problem.isolate=true", "local.epochs=0", "evaluate.by=clients", "stop.versions=0"} {
 		d.addImpliedSettings(newRoutineCause(reason), setting)
 	}
+	if c.Clients.Count > 1 { // as weir run writes it; one machine has nothing to gain, and nobody to wait for
+		d.addImpliedSettings(newCause(reason), "outer.kind=gain")
+		d.addImpliedSettings(newCause(reason), "problem.asynchronous=true")
+	}
 	for _, setting := range []string{
 		"clients.concurrency=0", fmt.Sprint("local.steps_by_speed=", PreparedRoundSteps), "outer.kind=pooled",
 		"aggregate.max_norm=0", // updates grow a hundredfold during a warm-up, and rounds differ in length
@@ -73,8 +77,8 @@ func (c *Config) derivePreparedDefaults(d impliedDefaults) {
 func (c *validator) checkPrepared() {
 	script := c.Problem.findScript()
 	if c.Compress.MinParameters != 0 { // an update memory depends on its feedback rule
-		c.require(script.Asynchronous && !c.hasUpdateMemory(), "compress.min_parameters",
-			"needs problem.asynchronous, and no aggregate.memory")
+		c.require(script.Prepared && !c.hasUpdateMemory(), "compress.min_parameters",
+			"needs problem.prepared, and no aggregate.memory")
 		c.require(!c.Compress.Lossless() || !c.Compress.Down.IsLossless(), "compress.min_parameters",
 			"needs compress.kind or compress.down")
 	}

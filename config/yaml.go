@@ -88,7 +88,8 @@ func (c Config) encodeSettings(form yamlForm) (*yaml.Node, storedOrigin) {
 			return // the default would count as chosen, and hold in simulations
 		}
 		isChosen := stored.listsDefaults && explicit.has(key)
-		if d, ok := defaults[key]; !isChosen && isEmptyValue(v) && (!ok || isEmptyValue(d)) {
+		isNeeded := isChosen || key == "problem.asynchronous" && c.Problem.IsPrepared() // without it, the key may be implied
+		if d, ok := defaults[key]; !isNeeded && isEmptyValue(v) && (!ok || isEmptyValue(d)) {
 			return
 		}
 		n, first := valueNode(v), explicit[key].movedFrom

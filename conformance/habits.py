@@ -104,8 +104,9 @@ class HabitCell(NamedTuple):
             clients["speed"] = {"kind": "listed", "times": STEP_TIMES}
         if self.fault == "late":
             clients |= {"count": self.site_count - 1, "arrivals": [12]}
-        problem = {"kind": "program", "command": command, "prepared": True}
+        problem = {"kind": "program", "command": command, "prepared": True, "asynchronous": False}
         config = {"problem": problem, "clients": clients, "checkpoint": saving}
+        config["outer"] = {"kind": "pooled"}
         return overlap_rounds(config) if self.rounds == "overlapped" else config
 
 

@@ -359,10 +359,10 @@ func (n *node[T]) serve(ctx context.Context) error {
 	return shutdownError(ctx)
 }
 
-// takeFinalSnapshot lets a restarted node see, without a quorum, that the run has finished. The launch of an
-// asynchronous script reads that from the summary, and would wait for several models to be written only to delete them.
+// takeFinalSnapshot lets a restarted node see, without a quorum, that the run has finished. The launch of a
+// prepared script reads that from the summary, and would wait for several models to be written only to delete them.
 func (n *node[T]) takeFinalSnapshot(stopped ending.Reason) {
-	if n.cfg.Run.Problem.IsAsynchronous() && stopped.IsComplete() {
+	if n.cfg.Run.Problem.IsPrepared() && stopped.IsComplete() {
 		return
 	}
 	if err := n.quorum.Snapshot(); err != nil {
@@ -370,10 +370,10 @@ func (n *node[T]) takeFinalSnapshot(stopped ending.Reason) {
 	}
 }
 
-// countCommitCores returns the cores that a commit may use. A node of an asynchronous script shares its machine with
+// countCommitCores returns the cores that a commit may use. A node of a prepared script shares its machine with
 // that script's data loader, which continues meanwhile.
 func countCommitCores(run *config.Config, available int) int {
-	if run.Problem.IsAsynchronous() {
+	if run.Problem.IsPrepared() {
 		return forkjoin.CountBackgroundCores(available)
 	}
 	return available

@@ -191,7 +191,7 @@ func (p *pool) Close() error {
 	}
 	p.mu.Unlock()
 	grace := processExitGracePeriod
-	if p.run.IsAsynchronous {
+	if p.run.IsPrepared {
 		grace = stateWriteTimeout
 	}
 	for _, s := range others {

@@ -13,7 +13,7 @@ import (
 // mayHaveInitialModel reports whether the script's own weights may save a download.
 func (w *worker[T]) mayHaveInitialModel(d *download[T]) bool {
 	isFirst := d.request.Have == 0 && d.request.AtLeast == 0 && w.leader.heartbeat.Version == 0
-	return isFirst && !d.hasTriedInitialModel && d.decoder == nil && w.Run.Problem.IsAsynchronous() && w.Run.Problem.Start == ""
+	return isFirst && !d.hasTriedInitialModel && d.decoder == nil && w.Run.Problem.IsPrepared() && w.Run.Problem.Start == ""
 }
 
 // offerInitialModel fills the download's target with the script's initial weights, and adds their digest to its request.

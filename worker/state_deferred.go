@@ -17,7 +17,7 @@ import (
 	"weir/vec"
 )
 
-// The rounds of an asynchronous script are too short for a write of the model's size. So its worker saves
+// The rounds of a prepared script are too short for a write of the model's size. So its worker saves
 // the residual and the pending update only when it exits. Before it sends an update, it replaces the state
 // file with one that has neither. A crash therefore loses both, and can never restore a residual that a
 // later update has included.
@@ -28,7 +28,7 @@ const minDeferredModelBytes = 1 << 20
 // defersVectors reports whether a run's workers save their vectors only when they exit. The server mirrors
 // an estimate, and private updates are paid for, so such runs must not lose them.
 func defersVectors[T vec.Float](run *config.Config, codec *compress.Codec[T]) bool {
-	return run.Problem.IsAsynchronous() && codec.Dim()*vec.Size[T]() >= minDeferredModelBytes &&
+	return run.Problem.IsPrepared() && codec.Dim()*vec.Size[T]() >= minDeferredModelBytes &&
 		!codec.Ordered() && run.Local.Pipeline == 0 && !run.Privacy.Enabled() && !run.Aggregate.Secure
 }
 

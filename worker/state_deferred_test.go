@@ -57,7 +57,7 @@ func withCountingScript(t *testing.T, test func(t *testing.T, s *countingScript)
 		r := &testCluster{cfg: cfg, network: transporttest.NewMemory(1, transporttest.Faults{}), dir: t.TempDir()}
 		r.leader = newFakeLeader(t, cfg, make([]float64, dim), r.network, 1)
 		defer r.leader.close()
-		r.cfg.Problem.Config = program.Config{Prepared: true, Asynchronous: true}
+		r.cfg.Problem.Config = program.Config{Prepared: true}
 		codec, err := compress.NewCodec[float64](cfg.Compress, dim, cfg.Seed)
 		if err != nil {
 			t.Fatal(err)

@@ -31,7 +31,7 @@ type Config struct {
 	Prepared   bool    `yaml:"prepared" before:"false" doc:"script with weir.prepare: its own epochs and schedule set the length of the run, of its rounds and between its evaluations; weir run sets it"`
 	StepFactor float64 `yaml:"step_factor" before:"0" range:"[0,16]" doc:"multiplier of the steps that a prepared script takes on each machine: more steps take longer, and usually reach a lower loss; 0 means 1"`
 
-	Asynchronous bool `yaml:"asynchronous" before:"false" doc:"asynchronous rounds of a prepared script: a round closes by the clock, and the update of a machine that validates, restarts or stalls joins a later version"`
+	Asynchronous bool `yaml:"asynchronous" before:"false" doc:"asynchronous rounds of a prepared script: a round closes by the clock, and the update of a machine that validates, restarts or stalls joins a later version; problem.prepared implies it for several clients"`
 
 	LoadedCodeOnly bool `yaml:"loaded_code_only" before:"false" doc:"code identity: sweeps and reports compare only the modules that the trainer has loaded, even if it starts other processes or searches a folder for modules"`
 

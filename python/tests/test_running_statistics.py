@@ -44,16 +44,14 @@ def simulate_mean(folder, *, is_asynchronous):
     return float(weir.read(folder / "run").state_dict("final")["running_mean"])
 
 
-def test_a_run_ends_with_the_statistics_of_the_script_alone(tmp_path):
-    assert simulate_mean(tmp_path, is_asynchronous=True) == pytest.approx(1 - 0.99**100, abs=0.01)
-
-
-def test_the_method_of_0_8_0_keeps_its_statistics(tmp_path):
-    assert simulate_mean(tmp_path, is_asynchronous=False) < 1 - 0.99**80
+@pytest.mark.parametrize("is_asynchronous", [True, False])
+def test_a_run_ends_with_the_statistics_of_the_script_alone(tmp_path, is_asynchronous):
+    mean = simulate_mean(tmp_path, is_asynchronous=is_asynchronous)
+    assert mean == pytest.approx(1 - 0.99**100, abs=0.01)
 
 
 def train(layer, steps, factor, change=lambda layer: None):
-    statistics = RunningStatistics(layer, is_enabled=True)
+    statistics = RunningStatistics(layer)
     statistics.begin_round()
     for _ in range(steps):
         layer(BATCH)

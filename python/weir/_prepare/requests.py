@@ -101,7 +101,7 @@ class TimelineRequests:
         # A simulation has no time to save, and must repeat exactly after any interruption.
         local, is_real = site.welcome["local"], site.welcome["kind"] == "cluster"
         self._large_state: LargeState | None = None
-        if site.welcome.get("asynchronous") and is_real and self._is_large():
+        if is_real and self._is_large():
             self._large_state = LargeState(optimizers, hooks)
         saved = [self._large_state] if self._large_state else self._optimizers
         self._kept = Kept(site.job.ranks, self.module, saved, keep, convert_states)

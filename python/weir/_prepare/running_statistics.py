@@ -28,13 +28,13 @@ class RunningStatistics:
     the script would see it, and `torch.compile` would compile the layer again.
     """
 
-    def __init__(self, model: Any, *, is_enabled: bool) -> None:
-        self._model, self._is_enabled = model, is_enabled
+    def __init__(self, model: Any) -> None:
+        self._model = model
         self._layers: list[_Layer] = []
 
     def begin_round(self) -> None:
         """Notes the statistics of the version that the model holds."""
-        modules = filter(_has_statistics, self._model.modules()) if self._is_enabled else ()
+        modules = filter(_has_statistics, self._model.modules())
         self._layers = [_Layer(m, *(getattr(m, name).clone() for name in _FIELDS)) for m in modules]
 
     def extrapolate_to_timeline(self, factor: float) -> None:

@@ -88,8 +88,7 @@ class Timeline:
         self.steps = StepWatch(schedulers.optimizers, model, self._check_step, self.hooks)
         self._rate_factor = RateFactor(schedulers.optimizers, self.hooks)
         self._timer = StepTimer(model)
-        is_asynchronous = bool(site.welcome.get("asynchronous"))  # other runs keep their results
-        self._statistics = RunningStatistics(model, is_enabled=is_asynchronous)
+        self._statistics = RunningStatistics(model)
         self._site, self._model, self._schedulers = site, model, schedulers
         self._batches, self._averages = batches, averages
         self._validations = Validations()

@@ -60,8 +60,8 @@ func (c initialOfferCounter) Request(ctx context.Context, subject string, data [
 	return answer, err
 }
 
-func TestAnAsynchronousScriptSkipsNeedlessTransfersAndWrites(t *testing.T) {
-	cfg := loadConfig(t, "problem: {kind: program, command: [script], prepared: true, asynchronous: true}\nclients: {count: 2}\n"+
+func TestAPreparedScriptSkipsNeedlessTransfersAndWrites(t *testing.T) {
+	cfg := loadConfig(t, "problem: {kind: program, command: [script], prepared: true, asynchronous: false}\nclients: {count: 2}\n"+
 		"aggregate: {kind: fedavg, memory: none, weights: steps}\ncompress: {kind: topk, min_parameters: 1001}\nstop: {versions: 2}")
 	for secondWeight, wantDownloads := range map[float32]int64{1: 0, 2: 1} {
 		synctest.Test(t, func(t *testing.T) {
@@ -92,7 +92,7 @@ func TestAnAsynchronousScriptSkipsNeedlessTransfersAndWrites(t *testing.T) {
 }
 
 func TestACommitLeavesCoresToTheDataLoader(t *testing.T) {
-	script := loadConfig(t, "problem: {kind: program, command: [script], prepared: true, asynchronous: true}\naggregate: {kind: fedavg}")
+	script := loadConfig(t, "problem: {kind: program, command: [script], prepared: true, asynchronous: false}\naggregate: {kind: fedavg}")
 	other := loadConfig(t, "problem: {kind: wards}")
 	for available, want := range map[int]int{1: 1, 4: 2, 64: 16} {
 		if got := countCommitCores(&script, available); got != want || countCommitCores(&other, available) != available {
