@@ -64,6 +64,7 @@ type leader[T vec.Float] struct {
 	isClockPaused            bool            // the run time stands still until the workers have returned
 	startProposed            bool            // the Start command has been proposed
 	finishProposed           bool            // the Finish entry has been proposed
+	isPlanProposed           bool            // the plan for which the state waits is on its way into the log
 
 	// Other goroutines send input to the leader loop through these fields.
 	pendingEvents  pendingEvents // guarded by node.mu
@@ -106,6 +107,9 @@ func (l *leader[T]) run(ctx context.Context) error {
 	wg.Go(func() { n.quorum.RunLeaderTasks(ctx) })
 	wg.Go(func() { l.heartbeats.repeatWhileBusy(ctx) })
 	wg.Go(func() { l.observer.pollNodeLoads(ctx, l.runOnLoop) })
+	if err := l.commitInheritedPlans(); err != nil {
+		return err
+	}
 	n.mu.Lock()
 	n.leader.Store(l)
 	s := n.state
@@ -296,10 +300,13 @@ func (l *leader[T]) proposeOrEndTerm(ctx context.Context, e replica.Entry) error
 // proposes all entries that are ready. It returns the delay until the next iteration is due.
 func (l *leader[T]) runLoopIteration(ctx context.Context) (time.Duration, error) {
 	l.updateFinalDownloads()
+	if isAwaited, err := l.proposePlanIfAwaited(ctx); isAwaited || err != nil { // workers learn of a version with their next rounds
+		return time.Hour, err
+	}
 	l.notifyWorkers()
-	var sealed bool
-	l.withLockedState(func(s *replica.State[T]) { sealed = s.Waits() })
-	if sealed { // new entries would only queue behind the aggregation program
+	var waits bool
+	l.withLockedState(func(s *replica.State[T]) { waits = s.Waits() })
+	if waits { // new entries would only be deferred
 		return time.Hour, nil
 	}
 	if err := l.completePendingJoins(ctx); err != nil {

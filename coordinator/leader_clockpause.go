@@ -59,7 +59,7 @@ func (l *leader[T]) followBlockages(ctx context.Context) error {
 	now := l.nextTimestamp() // the clock stops, or continues, from this moment
 	cause, isRunning := unblocked, false
 	l.withLockedState(func(s *replica.State[T]) {
-		isRunning = s.Ledger.Started() && s.Ledger.Stopped() == "" && !s.Waits()
+		isRunning = s.Ledger.Started() && s.Ledger.Stopped() == "" && !s.Ledger.Sealed()
 		if isRunning {
 			cause = l.findBlockageLocked(s.Ledger)
 		}

@@ -75,7 +75,7 @@ func (l *leader[T]) queueEffectLocked(e *replica.Effect) {
 	}
 	l.pendingEvents.effects = append(l.pendingEvents.effects, clone)
 	l.wakeLoop()
-	if l.n.state.Waits() {
+	if l.n.state.Ledger.Sealed() {
 		l.rules.signalSealedWindow()
 	}
 	if l.n.state.Ledger.AwaitsSelection() {
@@ -85,6 +85,9 @@ func (l *leader[T]) queueEffectLocked(e *replica.Effect) {
 
 // processEffectLocked updates the leader's state and alarms for one applied entry.
 func (l *leader[T]) processEffectLocked(e *appliedEffect) {
+	if e.Kind == replica.PlanEntry {
+		l.isPlanProposed = false
+	}
 	if e.Kind == replica.AdmissionEntry {
 		delete(l.updateQueue.proposedRoundByClient, e.Client)
 	}

@@ -127,7 +127,9 @@ func (q *updateQueue[T]) sumQueuedUpdates() (rejected []timestampedUpdate, mustF
 		if len(f.queuedUpdates) == 0 || !q.proposer.isIdle() {
 			return nil, false, nil
 		}
-		q.loop.withLockedState(func(s *replica.State[T]) { s.Fork(&f.sum) })
+		if !q.forkUnlessWaiting() {
+			return nil, false, nil
+		}
 		f.flushDeadline = time.Now().Add(maxFlushDelay)
 	}
 	for len(f.queuedUpdates) > 0 {
@@ -142,12 +144,24 @@ func (q *updateQueue[T]) sumQueuedUpdates() (rejected []timestampedUpdate, mustF
 			return []timestampedUpdate{u}, true, nil
 		}
 		q.recordSummedUpdate(u, len(frames))
-		if d.Commit != nil || d.Stopped != "" || len(f.summedUpdates) == maxUpdatesPerSum {
+		var endsBatch bool
+		q.loop.withLockedState(func(s *replica.State[T]) { endsBatch = s.EndsBatch(d) })
+		if endsBatch || d.Stopped != "" || len(f.summedUpdates) == maxUpdatesPerSum {
 			return nil, true, nil
 		}
 		mustFlush = mustFlush || isAwaited(d) || f.sum.MovesDeadline()
 	}
 	return nil, mustFlush, nil
+}
+
+// forkUnlessWaiting starts a batch, and reports whether it could: a plan that is due will change the ledger.
+func (q *updateQueue[T]) forkUnlessWaiting() (hasForked bool) {
+	q.loop.withLockedState(func(s *replica.State[T]) {
+		if hasForked = !s.Waits(); hasForked {
+			s.Fork(&q.preAggregator.sum)
+		}
+	})
+	return hasForked
 }
 
 // recordSummedUpdate adds u to the batch, and drops the batch's frames once they are larger than the sum.

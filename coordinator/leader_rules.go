@@ -92,7 +92,7 @@ func (r *ruleRunner[T]) openCombiner(ctx context.Context) (problem.Combiner[T], 
 func (r *ruleRunner[T]) awaitSealedWindow(ctx context.Context, lastVersion uint64) *problem.Window[T] {
 	for {
 		r.mu.Lock()
-		if s := r.stateLocked(); s.Waits() && s.Ledger.Version() >= lastVersion {
+		if s := r.stateLocked(); s.Ledger.Sealed() && s.Ledger.Version() >= lastVersion {
 			w := s.Window()
 			r.mu.Unlock()
 			return &w

@@ -87,7 +87,7 @@ func (l *leader[T]) listOpenWorkLocked(s *replica.State[T], wait *replica.Wait) 
 		e["open"], e["awaited"] = "start", wait.DescribeAwaited()
 	case !s.Ledger.Started():
 		e["open"] = "model"
-	case s.Waits():
+	case s.Ledger.Sealed():
 		e["open"] = "combine"
 	case isRunning && s.Ledger.AwaitsSelection():
 		e["open"] = "select"

@@ -39,7 +39,7 @@ func (n *node[T]) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, n.fatalErr
 	}
 	if n.state.Waits() {
-		return nil, errors.New("cannot take a snapshot while the aggregation program is running; it will be taken afterwards")
+		return nil, errors.New("cannot take a snapshot while the log waits for the aggregation program or a plan; it will be taken afterwards")
 	}
 	var sync func() error
 	if n.logRecorder != nil {

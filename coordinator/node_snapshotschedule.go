@@ -56,11 +56,12 @@ type snapshotSchedule[T vec.Float] struct {
 type applyProgress struct {
 	versions, time int64
 	partialFrames  int
+	awaitsPlan     bool
 }
 
 func (s *snapshotSchedule[T]) readProgressLocked() applyProgress {
 	state := s.stateLocked()
-	return applyProgress{s.versionsSinceSnapshot, state.Time, state.PartialFrames()}
+	return applyProgress{s.versionsSinceSnapshot, state.Time, state.PartialFrames(), state.AwaitsPlan()}
 }
 
 // recordEntryLocked counts a raft entry that was applied after before, and requests a snapshot if
@@ -68,10 +69,10 @@ func (s *snapshotSchedule[T]) readProgressLocked() applyProgress {
 func (s *snapshotSchedule[T]) recordEntryLocked(bytes int, before applyProgress, spills bool) {
 	s.bytesSinceSnapshot += int64(bytes)
 	now := s.readProgressLocked()
-	// A snapshot stops a node that spills, so it follows a commit: the workers are then busy with
-	// their next round, and the state holds no part of an update. If updates keep being refused, it
+	// A snapshot stops a node that spills, so it follows a commit or its plan: the workers are then busy
+	// with their next round, and the state holds no part of an update. If updates keep being refused, it
 	// follows any entry with a timestamp, which frames lack.
-	isGoodMoment := now.versions > before.versions || now.time > before.time && s.isOverdueLocked()
+	isGoodMoment := now.versions > before.versions || before.awaitsPlan || now.time > before.time && s.isOverdueLocked()
 	if !spills { // any other node only waits until an update is complete, since a snapshot would copy its frames
 		isGoodMoment = now.partialFrames <= before.partialFrames
 	}

@@ -60,6 +60,9 @@ func (k *Client) estimateRoundTimes(now int64, r *protocol.Report, pipeline bool
 // Note returns the notification for a client's worker: the current assignment and recent outcomes.
 func (s *State[T]) Note(client uint32) protocol.Note {
 	state := s.Ledger.Standing(client)
+	if s.isUnplanned(client) { // the plan may take the round back
+		state.Seq, state.Awaited = state.Seq-1, false
+	}
 	n := protocol.Note{
 		Client: client, Seq: state.Seq, Base: s.Ledger.Version(), Awaited: state.Awaited, Density: state.Density,
 		Epoch: s.Model.Cursor(client).Epoch, Budget: state.Budget, Steps: s.Journal.Speeds.CountSteps(client),

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math"
 	"regexp"
@@ -130,14 +129,6 @@ func NoAnswer(why string) []byte {
 // programFailedMarker takes the place of the state's length in a result that NoAnswer encoded.
 const programFailedMarker = 1<<64 - 1
 
-// errAwaitingAggregationProgram is returned for an operation that must wait until the sealed window
-// is committed.
-var errAwaitingAggregationProgram = errors.New("the aggregation program has not returned the next model yet")
-
-// Waits reports whether a sealed window is waiting for the aggregation program. No snapshot can be
-// taken during that time.
-func (s *State[T]) Waits() bool { return s.Ledger.Sealed() }
-
 // applyResultChunk applies a Combined entry. After the last chunk it commits the window and applies
 // the deferred entries. Duplicate results, which a leader change can cause, are ignored.
 func (s *State[T]) applyResultChunk(b []byte, onEffect func(*Effect) error) error {
@@ -166,18 +157,7 @@ func (s *State[T]) applyResultChunk(b []byte, onEffect func(*Effect) error) erro
 	if err := onEffect(&s.newestEntryEffect); err != nil {
 		return err
 	}
-	for len(s.deferredEntries) > 0 && !s.Ledger.Sealed() {
-		next := s.deferredEntries[0]
-		s.deferredEntries = s.deferredEntries[1:]
-		k, b, err := OpenEntry(next.Bytes)
-		if err == nil {
-			err = s.applyOrDefer(next, k, b, onEffect)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return s.applyDeferredEntries(onEffect)
 }
 
 // commitSealedWindow commits the sealed window with the aggregation program's complete result.

@@ -42,7 +42,8 @@ const (
 	ClassificationEntry                 // Classification
 	ObservationEntry                    // Observation
 	SelectionEntry                      // Selection
-	maxEntryKind        = SelectionEntry
+	PlanEntry                           // ScriptPlan
+	maxEntryKind        = PlanEntry
 )
 
 // The format numbers of the raft log and the recorded log. Every change to the encoding or the

@@ -95,8 +95,13 @@ type Folder[T vec.Float] struct {
 // Folds reports whether the run's updates can be pre-aggregated now.
 func (s *State[T]) Folds() bool { return s.Problem != nil && s.Ledger.Started() && s.machine.Folds() }
 
+// EndsBatch reports whether no further update may share a sum with the one that has led to d.
+func (s *State[T]) EndsBatch(d *ledger.Decision) bool {
+	return d.Commit != nil || len(d.Assign) > 0 && s.LogsPlans()
+}
+
 // Fork starts a batch of pre-aggregated updates in f. The state must have applied every proposed
-// entry, and no entry that changes the ledger or the time may be proposed before the batch's
+// entry, and must not wait. No entry that changes the ledger or the time may be proposed before the batch's
 // entries.
 func (s *State[T]) Fork(f *Folder[T]) {
 	f.preAggregator = s.machine.Fork(f.preAggregator)
@@ -210,15 +215,15 @@ func (s *State[T]) setWindowSum(pieces [][]byte, verified bool) error {
 	return nil
 }
 
-// applyPreAggregatedUpdate applies one update of a Folded entry. Only the last update may close the
-// window.
+// applyPreAggregatedUpdate applies one update of a Folded entry. Only the last update may end
+// the batch.
 func (s *State[T]) applyPreAggregatedUpdate(e *Effect, u *FoldedUpdate, last bool) error {
 	c := u.Command
 	var d *ledger.Decision
 	if c.Time >= s.Time && c.Time <= s.Ledger.Due() {
 		s.Time, d = c.Time, s.machine.Folded(c, u.Trace)
 	}
-	if d == nil || d.Commit != nil && !last {
+	if d == nil || s.EndsBatch(d) && !last {
 		return fmt.Errorf("%w: this node's decision on the pre-aggregated update of client %d differs from the leader's", ErrEntry, c.Client)
 	}
 	s.Reported(&c, d, &u.Report)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"weir/internal/semantics"
 	"weir/ledger"
 )
 
@@ -21,7 +22,8 @@ func TestFormatNumbersOfRules(t *testing.T) {
 		{ledger.RulesV7, 7, 13, 11},
 		{ledger.RulesV8, 8, 14, 12},
 		{ledger.RulesV9, 9, 15, 13},
-		{ledger.NewestRules, 10, 16, 14},
+		{semantics.Release090, 10, 16, 14},
+		{ledger.NewestRules, 11, 17, 15},
 	} {
 		if n := int(c.rules); n != c.number || LogFormat+n != c.log || baseSnapshotFormat+n != c.snapshot {
 			t.Errorf("rules %d have log format %d and snapshot format %d, want %+v", n, LogFormat+n, baseSnapshotFormat+n, c)

@@ -37,7 +37,11 @@ func (p RoundPlans) Find(client uint32, seq uint64) (RoundPlan, bool) {
 // PlanRounds plans the rounds that a decision has assigned. It may take some of them out of the decision.
 func (r *Run[T]) PlanRounds(d *ledger.Decision) {
 	if r.config.Problem.IsPrepared() && r.Problem != nil {
-		scriptTimeline[T]{r}.planRounds(d)
+		script := scriptTimeline[T]{r}
+		script.recordBoundary(d)
+		if len(d.Assign) > 0 {
+			script.applyPlan(script.makePlan(d.Assign), d)
+		}
 		return
 	}
 	j, assigned := r.Journal, d.Assign

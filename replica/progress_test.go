@@ -49,6 +49,9 @@ func playScenario(t *testing.T, sets, steps string) string {
 			why := map[string]string{"stop": ledger.LeftStopped, "exclude": ledger.LeftExcluded, "finish": ledger.LeftExhausted}[verb]
 			r.add(Command{Kind: cmp.Or(kind, ledger.Leave), Time: r.Time + 1, Client: id, Samples: 1, Why: why})
 		}
+		if r.AwaitsPlan() {
+			r.add(r.MakePlan())
+		}
 	}
 	switch p := r.DecideProgress(facts); {
 	case p.Wait != nil:
@@ -105,8 +108,8 @@ func TestTheManualExplainsEveryWait(t *testing.T) {
 }
 
 func TestAScriptsRoundDoesNotWaitForARestart(t *testing.T) {
-	const waiting = "problem={kind: program, prepared: true}; aggregate.kind=fedavg"
-	const asynchronous = waiting + "; problem.asynchronous=true"
+	const asynchronous = "problem={kind: program, prepared: true}"
+	const waiting = asynchronous + "; problem.asynchronous=false"
 	for _, c := range [][3]string{
 		{asynchronous, "send 0, send 1, train 0, train 1, crash 2", "flush"},
 		{asynchronous, "send 0, train 0, train 1, crash 2", "advance"},

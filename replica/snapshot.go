@@ -41,10 +41,10 @@ type Snapshot struct {
 // their number to it, as they do for the log format.
 const baseSnapshotFormat = 4
 
-// Snapshot returns a copy of the scalar state. It fails while a window is sealed.
+// Snapshot returns a copy of the scalar state. It fails while the state Waits.
 func (s *State[T]) Snapshot() (Snapshot, error) {
 	if s.Waits() {
-		return Snapshot{}, errAwaitingAggregationProgram
+		return Snapshot{}, errWaiting
 	}
 	var journal bytes.Buffer
 	err := gob.NewEncoder(&journal).Encode(s.Journal)

@@ -29,11 +29,12 @@ type State[T vec.Float] struct {
 	ledgerConfig             ledger.Config
 	modelLoader              *initialModelLoader[T] // nil unless the initial model is partly loaded
 	partialUpdate            Partial
-	deferredEntries          []Logged          // entries that follow a sealed window, applied once it is committed
-	aggregationProgramResult []byte            // the chunks of the aggregation program's result received so far
-	newestEntryEffect        Effect            // effect of the newest entry
-	tickEffect               Effect            // effect of a tick that preceded the newest entry
-	versionRow               record.VersionRow // row of the newest version
+	deferredEntries          []Logged            // entries that arrive while the state Waits, applied afterwards
+	unplannedRounds          []ledger.Assignment // the rounds that await a ScriptPlan
+	aggregationProgramResult []byte              // the chunks of the aggregation program's result received so far
+	newestEntryEffect        Effect              // effect of the newest entry
+	tickEffect               Effect              // effect of a tick that preceded the newest entry
+	versionRow               record.VersionRow   // row of the newest version
 
 	requestedSettings *steerableSettings // those of this process's config; nil unless AllowResume was called
 }
@@ -89,12 +90,21 @@ func (s *State[T]) Apply(entry []byte) (last Effect, err error) {
 // the entry's time, and then for the entry itself. An Effect is valid until the next call of
 // onEffect.
 func (s *State[T]) ApplyLogged(entry Logged, onEffect func(*Effect) error) error {
-	k, b, err := OpenEntry(entry.Bytes)
-	if err != nil {
-		return err
-	}
 	s.Entries++
+	return s.routeEntry(entry, onEffect)
+}
+
+// routeEntry applies an entry, or defers it until the state has what it waits for.
+func (s *State[T]) routeEntry(entry Logged, onEffect func(*Effect) error) error {
+	k, b, err := OpenEntry(entry.Bytes)
 	switch {
+	case err != nil:
+		return err
+	case k == PlanEntry:
+		return s.applyScriptPlan(b, onEffect)
+	case s.AwaitsPlan():
+		s.deferredEntries = append(s.deferredEntries, entry)
+		return nil
 	case k == CombinedEntry:
 		return s.applyResultChunk(b, onEffect)
 	case k == FoldedEntry:
@@ -106,13 +116,32 @@ func (s *State[T]) ApplyLogged(entry Logged, onEffect func(*Effect) error) error
 	return s.applyOrDefer(entry, k, b, onEffect)
 }
 
-// applyOrDefer applies an entry of type k, or defers it if a preceding tick seals the window.
+// Waits reports whether the state needs the aggregation program's result, or the leader's plan, before it
+// can apply other entries. No snapshot can be taken during that time.
+func (s *State[T]) Waits() bool { return s.Ledger.Sealed() || s.AwaitsPlan() }
+
+// errWaiting is returned for an operation that is impossible while the state Waits.
+var errWaiting = errors.New("the log has yet to get the aggregation program's model, or the plan of a round")
+
+// applyDeferredEntries ends a wait. If an entry begins another wait, the later ones are deferred again.
+func (s *State[T]) applyDeferredEntries(onEffect func(*Effect) error) error {
+	entries := s.deferredEntries
+	s.deferredEntries = nil
+	for _, entry := range entries {
+		if err := s.routeEntry(entry, onEffect); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// applyOrDefer applies an entry of type k, or defers it if a preceding tick makes the state wait.
 func (s *State[T]) applyOrDefer(entry Logged, k Kind, b []byte, onEffect func(*Effect) error) error {
 	s.newestEntryEffect = Effect{Kind: k}
 	err := s.dispatchEntry(&s.newestEntryEffect, entry, b, onEffect)
 	switch {
-	case errors.Is(err, errAwaitingAggregationProgram): // a tick that was due before the entry has sealed the window
-		s.deferredEntries = append([]Logged{entry}, s.deferredEntries...)
+	case errors.Is(err, errWaiting):
+		s.deferredEntries = append(s.deferredEntries, entry)
 		return nil
 	case err != nil:
 		return err
@@ -263,8 +292,8 @@ func (s *State[T]) advanceTime(now int64, onEffect func(*Effect) error) error {
 		if err := onEffect(&s.tickEffect); err != nil {
 			return err
 		}
-		if s.Ledger.Sealed() {
-			return errAwaitingAggregationProgram
+		if s.Waits() {
+			return errWaiting
 		}
 	}
 	if s.Ledger.Stopped() == "" {
@@ -336,7 +365,7 @@ func (s *State[T]) recordDecision(e *Effect, c ledger.Command, d *ledger.Decisio
 			return err
 		}
 	}
-	s.PlanRounds(d) // after the version, which changes the reference speed
+	s.planOrAwait(d) // after the version, which changes the reference speed
 	s.failIfWeightsAreZero(d)
 	return nil
 }

@@ -47,60 +47,77 @@ func (s scriptTimeline[T]) recordRound(c *ledger.Command, report *protocol.Repor
 	}
 }
 
-// planRounds plans the rounds that a decision has assigned, and takes back those of clients that still validate.
-func (s scriptTimeline[T]) planRounds(d *ledger.Decision) {
-	r, planner, position := s.run, &s.run.Journal.Timeline, s.run.Ledger.SpentSteps()
-	if c := d.Commit; c != nil && s.isAtBoundary() {
-		boundary := timeline.Boundary{Version: c.Version, Position: position, Time: c.Time}
-		planner.RecordBoundary(boundary, r.hasMeasuredSpeed(c.Updates[0].Client) && !r.config.Problem.IsAsynchronous())
+// recordBoundary notes a decision's version if the scripts validate it.
+func (s scriptTimeline[T]) recordBoundary(d *ledger.Decision) {
+	if r, c := s.run, d.Commit; c != nil && s.isAtBoundary() {
+		boundary := timeline.Boundary{Version: c.Version, Position: r.Ledger.SpentSteps(), Time: c.Time}
+		r.Journal.Timeline.RecordBoundary(boundary, r.hasMeasuredSpeed(c.Updates[0].Client) && !r.config.Problem.IsAsynchronous())
 	}
-	if len(d.Assign) == 0 {
-		return
-	}
+}
+
+// makePlan returns the plan of rounds that the ledger has just assigned. It changes nothing.
+func (s scriptTimeline[T]) makePlan(assigned []ledger.Assignment) *ScriptPlan {
+	r, planner, position := s.run, s.run.Journal.Timeline, s.run.Ledger.SpentSteps()
 	t, isKnown := s.findTimeline()
 	request := timeline.Request{
-		Timeline: t, Position: position, End: r.Ledger.PlannedPosition(), Now: r.Ledger.Standing(d.Assign[0].Client).Assigned,
+		Timeline: t, Position: position, End: r.Ledger.PlannedPosition(), Now: r.Ledger.Standing(assigned[0].Client).Assigned,
 		MaxSteps: r.config.Local.StepsBySpeed, StepFactor: r.config.Problem.StepFactor(),
 		MeasuresGain: r.config.MeasuresGain(), RaisesRate: r.config.RaisesRate() && !t.HasFixedRate, Agreement: r.Ledger.Agreement(),
 		Overlaps: r.config.Local.HasAutoOverlap() && r.Problem.CanOverlap,
 	}
-	for _, a := range d.Assign {
+	for _, a := range assigned {
 		request.Clients = append(request.Clients, a.Client)
 	}
 	end, steps := planner.Plan(request)
 	overlap := planner.PlanOverlap(request, end, steps)
-	budget := problem.BudgetPosition{Spent: position, Span: end - position}
+	plan := &ScriptPlan{
+		Budget: problem.BudgetPosition{Spent: position, Span: end - position}, Forecast: planner.Forecast, Speed: planner.Speed,
+	}
 	if isKnown {
-		budget.Length = t.Steps
+		plan.Budget.Length = t.Steps
 		if r.Problem.Timeline.CountsBatches && semantics.Has(r.Ledger.Rules(), semantics.CountedScripts) {
-			budget.Epoch = t.Epoch
+			plan.Budget.Epoch = t.Epoch
 		}
 	}
 	if request.RaisesRate {
-		if request.End == position { // a machine that joins an open round gets the factor of the others
-			r.Ledger.PlanRateFactor(request.FindRateFactor(steps))
+		plan.Budget.RateFactor = r.Ledger.PlannedRateFactor() // a machine that joins an open round gets the factor of the others
+		if request.End == position {
+			plan.Budget.RateFactor = request.FindRateFactor(steps)
 		}
-		budget.RateFactor = r.Ledger.PlannedRateFactor()
 	}
-	r.Ledger.PlanVersion(end, budget.Length)
 	early := s.countEarlySteps(request)
-	for i := range steps { // from here on, they are those of the update
-		steps[i] = min(request.MaxSteps, early[i]+steps[i]-overlap[i])
+	for i, a := range assigned {
+		steps[i] = min(request.MaxSteps, early[i]+steps[i]-overlap[i]) // from here on, they are those of the update
+		plan.Rounds = append(plan.Rounds, PlannedRound{a.Client, a.Seq, steps[i], early[i], overlap[i]})
 	}
 	if r.config.Problem.IsAsynchronous() {
-		r.Ledger.PlanWindow(s.planWindow(request, end, steps, early))
+		plan.Window = s.planWindow(request, end, steps, early)
 	}
-	plans := &r.Journal.Plans
+	return plan
+}
+
+// applyPlan gives the rounds that a decision has assigned their steps, and takes back those without any.
+func (s scriptTimeline[T]) applyPlan(plan *ScriptPlan, d *ledger.Decision) {
+	r, budget := s.run, plan.Budget
+	r.Journal.Timeline.Forecast, r.Journal.Timeline.Speed = plan.Forecast, plan.Speed
+	if r.config.RaisesRate() && budget.RateFactor != 0 {
+		r.Ledger.PlanRateFactor(budget.RateFactor)
+	}
+	r.Ledger.PlanVersion(budget.Spent+budget.Span, budget.Length)
+	if r.config.Problem.IsAsynchronous() {
+		r.Ledger.PlanWindow(plan.Window)
+	}
+	plans, now := &r.Journal.Plans, r.Ledger.Standing(d.Assign[0].Client).Assigned
 	*plans = append(*plans, make([]RoundPlan, max(0, r.Ledger.Clients()-len(*plans)))...)
-	for i, client := range request.Clients {
-		if steps[i] == 0 {
-			r.Ledger.Withdraw(d, client)
+	for _, round := range plan.Rounds {
+		if round.Steps == 0 {
+			r.Ledger.Withdraw(d, round.Client)
 			continue
 		}
-		budget.Pace = float64(budget.Span) / float64(steps[i])
-		(*plans)[client] = RoundPlan{
-			Seq: r.Ledger.Standing(client).Seq, Base: r.Ledger.Version(), Steps: steps[i], Budget: budget, Assigned: request.Now,
-			EarlySteps: early[i], Overlap: overlap[i],
+		budget.Pace = float64(budget.Span) / float64(round.Steps)
+		(*plans)[round.Client] = RoundPlan{
+			Seq: round.Seq, Base: r.Ledger.Version(), Steps: round.Steps, Budget: budget, Assigned: now,
+			EarlySteps: round.EarlySteps, Overlap: round.Overlap,
 		}
 	}
 }

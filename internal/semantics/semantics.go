@@ -10,18 +10,19 @@ package semantics
 
 // The semantics version of each release. Stored files carry these numbers. No release used 1 or 2.
 const (
-	Release010 = 0
-	Release020 = 3
-	Release030 = 4
-	Release040 = 5
-	Release050 = 6
-	Release060 = 7
-	Release070 = 8
-	Release080 = 9
-	Release090 = 10
+	Release010  = 0
+	Release020  = 3
+	Release030  = 4
+	Release040  = 5
+	Release050  = 6
+	Release060  = 7
+	Release070  = 8
+	Release080  = 9
+	Release090  = 10
+	Release0100 = 11
 
 	// Newest is the semantics version of new runs.
-	Newest = Release090
+	Newest = Release0100
 )
 
 // Behaviour is something that runs do from a semantics version on. Its value is that version.
@@ -133,8 +134,14 @@ const (
 	SharedTestSets Behaviour = Release080
 )
 
-// The behaviours that release 0.9.0 introduces.
+// The behaviours that release 0.9.0 introduced.
 const (
 	// CountedScripts sends a prepared script the steps of an epoch, so that it may begin at any number.
 	CountedScripts Behaviour = Release090
+)
+
+// The behaviours that release 0.10.0 introduces.
+const (
+	// LoggedPlans has the plans of a prepared script's rounds in the log. Without it, each node computes them.
+	LoggedPlans Behaviour = Release0100
 )
