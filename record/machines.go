@@ -3,8 +3,7 @@ package record
 import "weir/internal/finding"
 
 // optionalUpdateColumns are added to updates.csv by the first row that has a value. Simulations thus lack
-// those of clusters, and an earlier release can still resume the runs that it began. They hold no names,
-// because the Python packages of earlier releases parse unknown columns as numbers.
+// those of clusters, and a resumed run gains those that its release lacked. They hold only numbers.
 var optionalUpdateColumns = []string{
 	"discount", "worker", "process_seconds", "evaluation_seconds", "function_seconds",
 	"absent_seconds", "startup_seconds", "failed_seconds", "encode_seconds", "unexplained_seconds",

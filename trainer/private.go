@@ -21,7 +21,7 @@ func (p *pool) checkPrivateDescription(d *modelDescription) error {
 	}
 	return &Error{
 		What: "does not support privacy.kind: sample: use a weir.Trainer whose work calls weir.train_private",
-		Details: "weir.join, the Lightning and Hugging Face callbacks, and Python packages before 0.3.0 do not support it.\n" +
+		Details: "weir.join and the Lightning and Hugging Face callbacks do not support it.\n" +
 			"For other languages, see Record-level privacy in trainer/PROTOCOL.md.",
 		unsupported: true,
 	}

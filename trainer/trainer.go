@@ -172,7 +172,7 @@ func (p *pool) waitUntilLocked(ctx context.Context, holds func() bool) error {
 	return ctx.Err()
 }
 
-// stateWriteTimeout is how long the script of an asynchronous run gets to exit. It first writes its optimiser's state.
+// stateWriteTimeout is how long a prepared script gets to exit. It first writes its optimiser's state.
 const stateWriteTimeout = 30 * time.Second
 
 // Close stops all processes. Idle processes are asked to exit, and the others are terminated.

@@ -84,8 +84,7 @@ func (s *savedClient[T]) writeTo(file io.Writer, configYAML string, client uint3
 	return err
 }
 
-// appendFramesLength appends the length of an update's frames. Releases 0.1.0 and 0.2.0 know only
-// the short form, and begin no run that needs the long one.
+// appendFramesLength appends the length of an update's frames. It takes four bytes, and eight more from 4 GiB on.
 func appendFramesLength(dst []byte, length uint64) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(min(length, math.MaxUint32)))
 	if length >= math.MaxUint32 {

@@ -18,8 +18,7 @@ import (
 // them once the leader's heartbeat shows that a later version was evaluated and another is the
 // best.
 
-// maxBestCandidateVersions bounds the versions whose states wait for that heartbeat. A leader of
-// release 0.2.0 or earlier never sends it.
+// maxBestCandidateVersions bounds the versions whose states wait for that heartbeat.
 const maxBestCandidateVersions = 8
 
 // stateStore saves the clients' states by version in the worker's folder. A failure is logged and

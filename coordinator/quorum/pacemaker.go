@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// pacemakerInterval spaces a leader's heartbeats. Followers of 0.5.0 campaign after 150 ms without one.
+// pacemakerInterval spaces a leader's heartbeats.
 const pacemakerInterval = 50 * time.Millisecond
 
 // runPacemaker keeps a long heartbeat timeout from slowing anything else, until ctx is done. Raft alone

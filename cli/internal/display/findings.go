@@ -21,7 +21,7 @@ type FindingNotices struct {
 func (n *FindingNotices) TakeNotices(s *web.Status) (notices []string) {
 	isSkipped := func(kind finding.Kind) bool { return n.Skips != nil && n.Skips(kind) }
 	active := map[web.Alarm]bool{}
-	for _, alarm := range s.Alarms { // nodes of all releases have these
+	for _, alarm := range s.Alarms {
 		key := alarm
 		if key.Worker != "" { // the text of a worker's alarm has a duration that grows
 			key.Text = ""

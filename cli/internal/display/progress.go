@@ -353,7 +353,7 @@ func formatClusterState(s web.Status) string {
 		v, measured := s.Metrics[name]
 		return v, measured
 	}
-	evaluated := *cmp.Or(s.EvaluatedVersion, &s.Version) // nodes of earlier releases do not say
+	evaluated := *cmp.Or(s.EvaluatedVersion, &s.Version) // nil before the first evaluation
 	spending := replica.Spending{Steps: s.Steps, Budget: s.StepBudget, Samples: s.Samples, LearningRate: s.LearningRate, Gain: s.Gain}
 	stale := ""
 	if !math.IsNaN(s.Staleness) {

@@ -190,7 +190,7 @@ func (p *ScriptProgress) listScripts(s *web.Status, now time.Time) (scripts []ph
 		script := phase.Status{Client: client, Name: phase.Loading, Seconds: int(now.Sub(unseenSince[client]).Seconds())}
 		_, hasReported := p.crashes[client] // in a pause, too, the run waits for its workers
 		switch i := slices.IndexFunc(s.Workers, func(w web.WorkerStatus) bool { return w.ID == worker }); {
-		case i >= 0 && !s.Workers[i].Gone: // it has just joined, or has release 0.8.0
+		case i >= 0 && !s.Workers[i].Gone: // it has just joined
 			script.Name, script.Seconds = phase.Training, 0
 		case i >= 0 && !isStarting || hasReported:
 			script.Name = phase.Absent

@@ -96,7 +96,7 @@ func startFlowerServer(dir string, trainer program.Config, r flowerPlanRequest) 
 	}
 	defer answer.Close()
 	defer time.AfterFunc(flowerPlanTimeout, func() { _ = s.cmd.Process.Kill() }).Stop()
-	line, _ := bufio.NewReader(answer).ReadBytes('\n') // the package of 0.3.0 writes no line break
+	line, _ := bufio.NewReader(answer).ReadBytes('\n') // a failure leaves a line that is no plan
 	if json.Unmarshal(line, s.Plan) != nil {
 		s.Close()
 		return nil, explainPlanFailure(strings.Join(s.heldLines, "\n"), trainer.Command[0])
