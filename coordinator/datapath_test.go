@@ -22,7 +22,6 @@ type trafficMeter struct {
 	mu             sync.Mutex
 	uploadedFrames map[string]int // by the connection's node; "" for the routes
 	servedBytes    map[string]int // by the connection's node; "" for the routes
-	oldNode        string         // this node seems to be of an earlier release
 	brokenNode     string         // the direct connection to this node loses all answers
 }
 
@@ -52,14 +51,10 @@ func (c routedConn) Publish(subject string, data []byte) error {
 }
 
 func (c routedConn) Request(ctx context.Context, subject string, data []byte) ([]byte, error) {
-	var r protocol.NodeRequest
-	isPart := strings.Contains(subject, ".part.") && protocol.Decode(data, &r) == nil
-	switch {
-	case isPart && (c.node == c.meter.brokenNode || r.Part == protocol.Part{}): // release 0.1.0 does not answer an empty Part
+	isPart := strings.Contains(subject, ".part.")
+	if isPart && c.node == c.meter.brokenNode {
 		<-ctx.Done()
 		return nil, ctx.Err()
-	case isPart && c.node == c.meter.oldNode:
-		data = protocol.Encode(r.Part)
 	}
 	answer, err := c.Conn.Request(ctx, subject, data)
 	if isPart || strings.Contains(subject, ".fetch.") {
@@ -72,26 +67,25 @@ func (c routedConn) Request(ctx context.Context, subject string, data []byte) ([
 
 // meterTraffic gives the lab's workers direct connections.
 func (l *lab) meterTraffic() *trafficMeter {
-	m := &trafficMeter{uploadedFrames: map[string]int{}, servedBytes: map[string]int{}, oldNode: "none", brokenNode: "none"}
+	m := &trafficMeter{uploadedFrames: map[string]int{}, servedBytes: map[string]int{}, brokenNode: "none"}
 	l.wire = func(_ string, c transport.Conn) transport.Conn { return routedConn{Conn: c, meter: m, nodes: l.ids} }
 	return m
 }
 
 // Each byte of a version is downloaded once, over a direct connection, and the nodes share the load.
-// Updates go to the leader. Neither an old node nor a silent one stops that.
+// Updates go to the leader. A silent node does not stop that.
 func TestTransfersUseDirectConns_Long(t *testing.T) {
 	suite.Long(t)
 	const dim, versions, workers, framesPerUpdate = 200_000, 5, 2, 4
 	for name, c := range map[string]struct {
-		set, oldNode, brokenNode string
-		spills                   bool
-		bytesPerVersion          int
+		set, brokenNode string
+		spills          bool
+		bytesPerVersion int
 	}{
 		"dense":       {set: "compress.kind=identity", bytesPerVersion: 4 * dim},
 		"spilling":    {set: "compress.kind=identity", bytesPerVersion: 4 * dim, spills: true},
 		"deltas":      {set: "compress.down={kind: quant}", bytesPerVersion: (4*dim + (versions-1)*dim) / versions},
 		"rounded":     {set: "compress.down.format=int8", bytesPerVersion: (versions + 1) * dim * 33 / 32 / versions}, // version 0 too
-		"old node":    {set: "compress.kind=identity", bytesPerVersion: 4 * dim, oldNode: "node-2"},
 		"silent node": {set: "compress.kind=identity", bytesPerVersion: 4 * dim, brokenNode: "node-2"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -105,8 +99,8 @@ stop: {versions: %d}`, dim, workers, versions+1), c.set)
 				l.net.SetFaults(transporttest.Faults{Latency: 10 * time.Millisecond})
 				l.tune = func(cfg *Config) { cfg.RecordFrames, cfg.alwaysSpill = false, c.spills }
 				m := l.meterTraffic()
-				if c.oldNode+c.brokenNode != "" {
-					m.oldNode, m.brokenNode = c.oldNode, c.brokenNode
+				if c.brokenNode != "" {
+					m.brokenNode = c.brokenNode
 				}
 				l.begin(map[string][]uint32{"worker-1": {0}, "worker-2": {1}})
 				leader := l.leader()
@@ -121,11 +115,8 @@ stop: {versions: %d}`, dim, workers, versions+1), c.set)
 				if want := workers * versions * c.bytesPerVersion; total > want*13/10 || m.servedBytes[""] > total/20 {
 					t.Errorf("the workers need about %d bytes, and have downloaded %v", want, m.servedBytes)
 				}
-				if c.oldNode != "" && m.servedBytes[""] > 0 {
-					t.Errorf("two nodes can make an offer directly, and the routes have carried %d bytes", m.servedBytes[""])
-				}
 				for _, id := range l.ids {
-					if id != c.oldNode+c.brokenNode && m.servedBytes[id] < total/5 {
+					if id != c.brokenNode && m.servedBytes[id] < total/5 {
 						t.Errorf("%s has served too little: %v", id, m.servedBytes)
 					}
 				}
