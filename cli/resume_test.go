@@ -104,7 +104,7 @@ func digest(t *testing.T, dir string) string {
 	return loaded.Summary.ModelDigest
 }
 
-// An extension begins at the last checkpoint, so one that ends early has an older model than the run had.
+// An extension that ends early writes its newest model in place of the final one.
 func TestAnUnfinishedExtensionKeepsTheFinalModel(t *testing.T) {
 	dir, quiet := filepath.Join(t.TempDir(), "run"), console.Terminal{Out: io.Discard, Err: io.Discard}
 	args := []string{
@@ -116,8 +116,8 @@ func TestAnUnfinishedExtensionKeepsTheFinalModel(t *testing.T) {
 		t.Fatal(status, err)
 	}
 	backup := filepath.Join(dir, record.ModelBackupFile)
-	for _, version := range []int{4, 16} {
-		interruptAtVersion(t, simCmd{Resume: dir, Set: []string{"stop.versions=40"}}, version)
+	for _, version := range []int{33, 50} {
+		interruptAtVersion(t, simCmd{Resume: dir, Set: []string{"stop.versions=80"}}, version)
 		if kept, err := os.ReadFile(backup); err != nil || string(kept) != string(final) {
 			t.Fatalf("interrupted at version %d, the final model is lost: %v", version, err)
 		}

@@ -40,8 +40,8 @@ import (
 // file's content needs a new semantics version.
 const checkpointFormat = 2
 
-// A run that finished before its first checkpoint leaves only the header line. Resuming it restarts
-// the run from the beginning, with its original semantics version.
+// A run that ended before its first checkpoint, and has not stored its end, leaves only the header line.
+// Resuming it restarts the run from the beginning, with its original semantics version.
 
 // checkpoint is the state of a run between two events. It stores updates that are computed but have
 // not arrived. For unfinished rounds it stores only the base version, as training is deterministic.

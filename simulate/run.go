@@ -93,6 +93,7 @@ func runProblem[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 		}
 	}
 	if fromScratch {
+		r.retainCheckpointStates()
 		err = r.startRun()
 	} else if opt.ReadmitsClients {
 		err = r.readmitClients()
@@ -102,18 +103,15 @@ func runProblem[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 	if err == nil {
 		err = r.runEventLoop(ctx)
 	}
-	if err == nil && opt.isRepeating {
-		if err = r.saveEarlierEnd(); err == nil {
-			return Result{}, errEarlierEndSaved
+	if opt.earlierEnd != nil {
+		if err == nil {
+			err = r.saveRebuiltEnd()
 		}
+		return Result{}, err
 	}
 	switch {
 	case err == nil:
-		r.ensureResumable()
-		err = r.evaluateFinalModel()
-		if why := r.replica.FindZeroWeightsFailure(); err == nil && why != "" {
-			err = errors.New(why)
-		}
+		err = r.finishRun()
 	case errors.Is(err, context.Canceled):
 		r.tryCheckpoint()
 	case !errors.As(err, new(*DivergedError)):
@@ -124,6 +122,19 @@ func runProblem[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 		err = errors.Join(err, rest)
 	}
 	return result, err
+}
+
+// finishRun evaluates the final model and stores the run's end. After an error, a corrected program resumes from an earlier checkpoint.
+func (r *run[T]) finishRun() error {
+	err := r.evaluateFinalModel()
+	if why := r.replica.FindZeroWeightsFailure(); err == nil && why != "" {
+		err = errors.New(why)
+	}
+	if err == nil {
+		r.saveEnd()
+	}
+	r.ensureResumable()
+	return err
 }
 
 // close stops the worker pool and the external programs, and deletes the spill files.
@@ -221,7 +232,7 @@ func (r *run[T]) removeClient(client uint32) error {
 // runEventLoop handles events in virtual time until the ledger stops the run.
 func (r *run[T]) runEventLoop(ctx context.Context) error {
 	r.checkpoints.schedule(r.config.Checkpoint.Every.Time, 0)
-	for steps := 0; r.replica.Ledger.Stopped() == ""; steps++ {
+	for steps := 0; r.replica.Ledger.Stopped() == "" && !r.isAtEarlierEnd(); steps++ {
 		if steps%64 == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -410,5 +421,5 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 
 // mayDiscardTrainedRounds reports whether a round can be undone after the pool has encoded its update.
 func (r *run[T]) mayDiscardTrainedRounds() bool {
-	return r.config.Staleness.Cutoff > 0 || r.fleet.FollowsReports() && r.config.Clients.Dropout > 0
+	return r.config.Staleness.Cutoff > 0 || r.opt.earlierEnd != nil || r.fleet.FollowsReports() && r.config.Clients.Dropout > 0
 }

@@ -54,7 +54,7 @@ func (s *checkpointTimer) stop() {
 // tryCheckpoint writes a checkpoint if one is configured. On failure the previous file remains.
 func (r *run[T]) tryCheckpoint() {
 	r.checkpoints.due.Store(false)
-	if r.opt.Checkpoint == "" {
+	if r.opt.Checkpoint == "" || r.opt.earlierEnd != nil {
 		return
 	}
 	began := time.Now()
@@ -66,9 +66,8 @@ func (r *run[T]) tryCheckpoint() {
 	r.checkpoints.schedule(r.config.Checkpoint.Every.Time, time.Since(began))
 }
 
-// ensureResumable lets a finished run be extended with later stop conditions, and a failed one go on with
-// a corrected program. The effect of the last event depends on those, so the run resumes from an earlier state:
-// the last checkpoint or, if the run was too short to write one, the beginning.
+// ensureResumable lets a run that has not stored its end go on later, for example with a corrected program. It resumes
+// from the last checkpoint or, if it was too short to write one, from the beginning.
 func (r *run[T]) ensureResumable() (isResumable bool) {
 	if r.opt.Checkpoint == "" || r.checkpoints.checkpointExists {
 		return r.checkpoints.checkpointExists
@@ -123,5 +122,10 @@ func (r *run[T]) retainCheckpointStates() {
 			retain(client, state)
 		}
 		r.rounds.retainStates(retain)
+		if end := r.opt.earlierEnd; end != nil {
+			for client, state := range end.States {
+				retain(int(client), state)
+			}
+		}
 	})
 }

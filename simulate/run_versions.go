@@ -70,7 +70,7 @@ func (r *run[T]) recordEvaluation(version uint64, metrics problem.Metrics) (next
 		r.clients.clientStatesAtEvaluation = record.States{}
 	}
 	copied := len(r.replica.Journal.Membership.EarlierBests)
-	next, err = r.replica.Evaluated(version, metrics, r.timeline.now)
+	next, err = r.replica.Evaluated(version, r.preferStoredMetrics(version, metrics), r.timeline.now)
 	r.findings.watchAccuracy(r.replica.Journal, version, &r.opt)
 	if earlier := r.replica.Journal.Membership.EarlierBests; err == nil && len(earlier) > copied && r.opt.CopyBest != nil {
 		err = r.opt.CopyBest(earlier[copied])

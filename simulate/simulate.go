@@ -33,13 +33,17 @@ type Options struct {
 	// That is enough to replay the run. Log may be nil, and must not retain the frames.
 	Log func(c ledger.Command, update []byte) error
 	// Checkpoint is the path of the checkpoint file; empty disables checkpoints. The file is replaced
-	// atomically at the interval checkpoint.every and when ctx is done. A finished run leaves the
-	// file in place, so that the run can be extended.
+	// atomically at the interval checkpoint.every and when ctx is done. A finished run stores its
+	// end there, so that the run can be extended.
 	Checkpoint string
+	// KeepsEnd reports whether to store an end that takes at least so many bytes; nil stores every end.
+	KeepsEnd func(bytes int64) bool
 	// Resume continues the run from the checkpoint. Only the config's stop section may differ.
 	Resume bool
 	// EarlierStop has the conditions under which the resumed run had finished, or is nil.
 	EarlierStop *config.Stop
+	// EarlierRecord is the folder of that finished run, or empty. With both, a run whose checkpoint lacks its end keeps its rows.
+	EarlierRecord string
 	// ReadmitsClients gives the clients that had failed another try, for a run that resumes after an error.
 	ReadmitsClients bool
 	// ExtendsScripts lets scripts train again that had finished, for a run that they had ended.
@@ -59,7 +63,7 @@ type Options struct {
 
 	inbox               *finding.Inbox                                        // has the findings of those programs
 	resumeFrom          *checkpointReader                                     // the open checkpoint, if Resume is set
-	isRepeating         bool                                                  // see repeatToEarlierEnd
+	earlierEnd          *record.End                                           // set while rebuildEnd repeats a run
 	selector            *selectionCaller                                      // nil starts the selection program with the run
 	tamperUpdate        func(client uint32, seq uint64, update []byte) []byte // test hook: replaces an update in transit
 	eventsPerCheckpoint int                                                   // test hook: events between two checkpoints
@@ -132,11 +136,15 @@ func openAndRun[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 		if err != nil {
 			return Result{}, err
 		}
+		isEndMissing, err := lacksEnd[T](opt, from)
 		from.file.Close() //nolint:errcheck // it was only read
 		cfg = cfg.UnderRules(from.rules)
-	}
-	if mustRepeatToEarlierEnd(cfg, opt) {
-		return repeatToEarlierEnd[T](ctx, cfg, opt)
+		if isEndMissing {
+			err, opt.Opened = rebuildEnd[T](ctx, cfg, opt), nil
+		}
+		if err != nil {
+			return Result{}, err
+		}
 	}
 	if k := cfg.Clients; k.OwnData && k.CountExpected() < k.Capacity() { // nobody has the data of the others
 		opt.Machine.Hosted = make([]uint32, k.CountExpected())

@@ -44,10 +44,11 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	if s, _, err := record.ReadSummary(j.Dir); err == nil {
 		opt.ReadmitsClients = s.StoppedBy == ending.Error && semantics.Has(j.Config.Rules(), semantics.ResumedFailures)
 		opt.ExtendsScripts = s.StoppedBy == ledger.StoppedByScripts
-		if config.IsStopCondition(s.StoppedBy) {
-			opt.EarlierStop = &j.storedStop
+		if config.IsStopCondition(s.StoppedBy) || opt.ExtendsScripts {
+			opt.EarlierStop, opt.EarlierRecord = &j.storedStop, j.Dir
 		}
 	}
+	opt.KeepsEnd = j.keepsFinalCheckpoint
 	notify := func(line string) { opt.Warn(errors.New(line)) }
 	code := measureCode(ctx, j.Dir, j.resumed, j.Config, j.CallerCode)
 	if j.resumed {
@@ -104,13 +105,17 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 		return nil, result, fmt.Errorf("%w\n  its record so far is in %s%s; %s", err, j.Dir, diskFullHint(err), j.ResumeHint(result.Saved))
 	}
 	// Delete a checkpoint that cannot be resumed, or that is too costly to keep.
-	if diverged != nil || !interrupted && (j.InSweep || fileSize(j.checkpointPath()) > local.MaxKeptCheckpointBytes) {
+	if diverged != nil || !interrupted && !j.keepsFinalCheckpoint(fileSize(j.checkpointPath())) {
 		if err := os.Remove(j.checkpointPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, result, err
 		}
 		trainer.RemoveKeptFiles(opt.Machine.Logs)
 	}
 	return loaded, result, err
+}
+
+func (j *Run) keepsFinalCheckpoint(bytes int64) bool {
+	return !j.InSweep && bytes <= local.MaxKeptCheckpointBytes
 }
 
 // newResumeHook returns the function that prepares the folder once the checkpoint has been restored.

@@ -6,6 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
 	"weir/config"
 )
 
@@ -84,5 +87,50 @@ func TestABudgetIsRaisedTwice(t *testing.T) {
 			}
 		}
 		opt.Resume, opt.EarlierStop = true, &cfg.Stop
+	}
+}
+
+// extendRows finishes a run, extends it, and requires that it keeps its versions.
+func extendRows(t *testing.T, first, longer config.Config) Result {
+	t.Helper()
+	all := &rows{}
+	opt := Options{Checkpoint: filepath.Join(t.TempDir(), "checkpoint"), Rows: all}
+	if _, err := Run(t.Context(), first, opt); err != nil {
+		t.Fatal(err)
+	}
+	before := slices.Clone(all.versions)
+	opt.Resume = true
+	result, err := Run(t.Context(), longer, opt)
+	if err != nil || len(all.versions) <= len(before) {
+		t.Fatalf("%d versions after %d: %v", len(all.versions), len(before), err)
+	}
+	if diff := cmp.Diff(before, all.versions[:len(before)], cmpopts.EquateNaNs()); diff != "" {
+		t.Errorf("-stored +extended:\n%s", diff)
+	}
+	return result
+}
+
+// HeteRo-Select samples for the run's length, so a repetition would make other versions.
+func TestAnExtensionKeepsTheVersionsOfAFinishedRun(t *testing.T) {
+	loadWithEnd := func(versions string) config.Config {
+		return load(t, "small.yaml", "selection.kind=heteroselect", "checkpoint.every=1h", "stop.versions="+versions)
+	}
+	extendRows(t, loadWithEnd("13"), loadWithEnd("40"))
+}
+
+func TestAnExtensionGivesTheLongerRun(t *testing.T) {
+	for _, policy := range everyPolicy {
+		for _, stops := range [][2]string{{"{versions: 7}", "{versions: 15}"}, {"{time: 9s}", "{time: 20s}"}, {"{rounds: 4}", "{rounds: 9}"}} {
+			loadWithStop := func(stop string) config.Config {
+				return newBowlLoader(t, "aggregate.kind="+policy, "stop="+stop)("0")
+			}
+			longer := loadWithStop(stops[1])
+			first := longer
+			first.Stop = loadWithStop(stops[0]).Stop
+			whole, err := Run(t.Context(), longer, Options{})
+			if got := extendRows(t, first, longer); err != nil || got.Summary.ModelDigest != whole.Summary.ModelDigest {
+				t.Errorf("%s, %s: the extended run has another model: %v", policy, stops[0], err)
+			}
+		}
 	}
 }
