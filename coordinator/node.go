@@ -88,6 +88,7 @@ type node[T vec.Float] struct {
 	joinPolicy      *joinPolicy
 	modelCopier     *modelCopier
 	startTerm       uint64     // the newest raft term when this process started
+	startIndex      uint64     // the index of the newest entry in the log at that time
 	interimResultMu sync.Mutex // serialises saveInterim; acquired before mu
 
 	alarms     *alarms.Board
@@ -304,7 +305,7 @@ func (n *node[T]) serve(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	n.startTerm = n.quorum.ReadStoredTerm()
+	n.startTerm, n.startIndex = n.quorum.ReadStoredTerm(), n.quorum.ReadStoredIndex()
 	if n.logRecorder != nil {
 		n.logRecorder.Format = n.quorum.Format()
 	}
@@ -341,6 +342,9 @@ func (n *node[T]) serve(ctx context.Context) error {
 	})
 	select {
 	case <-ctx.Done():
+		if shutdownError(ctx) == nil {
+			n.logDigestAtStop()
+		}
 		n.quorum.TransferLeadership()
 		return shutdownError(ctx)
 	case <-n.runFinished:

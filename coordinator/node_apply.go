@@ -21,6 +21,7 @@ func (n *node[T]) Apply(l *raft.Log) any {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.awaitVectorReadersLocked()
+	n.digester.isReplaying = l.Index <= n.startIndex
 	before, began := n.snapshots.readProgressLocked(), time.Now()
 	if replica.Failed(n.state.Ledger.Stopped()) == "" { // this entry may be the failure
 		n.state.Interruption.Term = l.Term
@@ -99,7 +100,7 @@ func (n *node[T]) handleEffectLocked(e *replica.Effect) error {
 	}
 	n.requestNoiseLocked(e)
 	if e.Digest != nil {
-		if err := n.digester.checker.addFromLeader(e.Digest.Version, e.Digest.Digest); err != nil {
+		if err := n.digester.checkLoggedLocked(*e.Digest); err != nil {
 			return err
 		}
 	}

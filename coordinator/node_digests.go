@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"weir/ledger"
 	"weir/replica"
@@ -14,6 +15,10 @@ import (
 // hashes every version if frames are recorded, and otherwise one in every
 // coordinator.checkpoint_every versions. The leader writes its digest to the log. A node whose own
 // digest differs stops with an error, before its corrupt state can spread.
+//
+// The log of a small run may be its only model, and a later release must compute that model again. So a
+// leader that is stopped also logs the digest of its newest version, and a node that restarts skips no
+// digest of its stored log.
 
 // digestChecker compares this node's recent model digests with the leader's. It is guarded by
 // node.mu.
@@ -23,8 +28,8 @@ type digestChecker struct {
 }
 
 // maxRecentDigests is the number of digests to remember. The leader's digest arrives within a few
-// versions.
-const maxRecentDigests = 64
+// raft entries, each of which may make many versions.
+const maxRecentDigests = 1024
 
 // digestJob is a version waiting to be hashed in the background.
 type digestJob[T vec.Float] struct{ version *ledger.Version[T] }
@@ -65,7 +70,9 @@ func checkDigestsMatch(version uint64, own, leader string, known bool) error {
 	if !known || own == leader {
 		return nil
 	}
-	return fmt.Errorf("coordinator: version %d has digest %.12s here but %.12s on the leader: this node's state is corrupt; remove its folder and restart it to copy the state from the leader", version, own, leader)
+	return fmt.Errorf("coordinator: version %d has digest %.12s here but %.12s in the log, so this node has computed another model. "+
+		"Keep its folder, which may be the run's only copy. After an upgrade, go on with the earlier release, and report this error. "+
+		"If the other nodes continue, move the folder aside and restart this node to copy their state", version, own, leader)
 }
 
 // newestLocal returns the newest digest that this node has computed.
@@ -86,6 +93,8 @@ type digester[T vec.Float] struct {
 
 	checker digestChecker
 	jobs    chan digestJob[T]
+
+	isReplaying bool // the entry that is being applied was in the log when this process started
 }
 
 // digestListener receives a digester's results.
@@ -99,14 +108,15 @@ type digestListener interface {
 const maxQueuedDigests = 4
 
 // scheduleLocked hashes the newest version if a digest is due. When frames are recorded, it
-// hashes every version synchronously. Otherwise it queues the version for the background goroutine,
-// or skips it if the queue is full.
+// hashes every version synchronously, and so it does with each due version of a stored log. Otherwise it queues
+// the version for the background goroutine, or skips it if the queue is full.
 func (d *digester[T]) scheduleLocked(version uint64, recordsFrames bool) {
 	model := d.stateLocked().Model
+	isDue := version%uint64(d.cfg.Run.Coordinator.CheckpointEvery) == 0
 	switch {
-	case recordsFrames:
+	case recordsFrames || isDue && d.isReplaying:
 		d.recordLocked(replica.Digest{Version: version, Digest: model.Digest()})
-	case version%uint64(d.cfg.Run.Coordinator.CheckpointEvery) == 0:
+	case isDue:
 		job := digestJob[T]{model.Hold(model.Newest())}
 		select {
 		case d.jobs <- job:
@@ -114,6 +124,62 @@ func (d *digester[T]) scheduleLocked(version uint64, recordsFrames bool) {
 		default:
 			model.Release(job.version)
 		}
+	}
+}
+
+// checkLoggedLocked compares a digest in the log with this node's. In a stored log, it hashes the newest version
+// if that has no digest here yet, as after a leader's stop.
+func (d *digester[T]) checkLoggedLocked(logged replica.Digest) error {
+	if err := d.checker.addFromLeader(logged.Version, logged.Digest); err != nil {
+		return err
+	}
+	s := d.stateLocked()
+	_, isKnown := d.checker.find(d.checker.localDigests, logged.Version)
+	if isKnown || !d.isReplaying || s.Model == nil || s.Ledger.Version() != logged.Version {
+		return nil
+	}
+	return d.checker.addLocal(replica.Digest{Version: logged.Version, Digest: s.Model.Digest()})
+}
+
+// hashUnloggedLocked returns the digest of an unfinished run's newest version, unless the log has it.
+func (d *digester[T]) hashUnloggedLocked() (x replica.Digest, isUnlogged bool) {
+	s := d.stateLocked()
+	x.Version = s.Ledger.Version()
+	if _, isLogged := d.checker.find(d.checker.leaderDigests, x.Version); isLogged || s.Finished {
+		return x, false
+	}
+	x.Digest = s.Model.Digest()
+	return x, true
+}
+
+// stopDigestTimeout limits each wait of logDigestAtStop. The other nodes may be stopping too, and the entry
+// then stays in this node's log alone.
+const stopDigestTimeout = 250 * time.Millisecond
+
+// logDigestAtStop logs the digest of the newest version, if this node leads a run that has made one. The leader
+// loop must have been cancelled.
+func (n *node[T]) logDigestAtStop() {
+	if !n.quorum.IsLeader() || n.statusView.Load().run.Version == 0 {
+		return
+	}
+	awaitApplied := func() {
+		applied := make(chan error, 1)
+		go func() { applied <- n.quorum.Barrier() }()
+		select {
+		case <-applied:
+		case <-time.After(stopDigestTimeout):
+		}
+	}
+	awaitApplied() // the proposals in flight may make further versions
+	n.mu.Lock()
+	x, isUnlogged := n.digester.hashUnloggedLocked()
+	isSound := n.fatalErr == nil
+	n.mu.Unlock()
+	if isUnlogged && isSound {
+		proposer := newBatchProposer(n.quorum.Propose)
+		proposer.appendEntry(x)
+		proposer.submitBatch()
+		awaitApplied()
 	}
 }
 

@@ -257,6 +257,12 @@ func (s *Server) ReadStoredTerm() uint64 {
 	return max(term+1, s.membership.termAtJoin) - 1
 }
 
+// ReadStoredIndex returns the index of the newest entry in this node's folder.
+func (s *Server) ReadStoredIndex() uint64 {
+	index, _ := s.storage.log.LastIndex() //nolint:errcheck // raft reports an unreadable log when it starts
+	return index
+}
+
 // Propose appends an entry to the log; raft retains its bytes. It fails on a follower.
 func (s *Server) Propose(l raft.Log) raft.ApplyFuture { return s.raft.ApplyLog(l, 0) }
 
