@@ -19,7 +19,8 @@ import (
 
 type launchUpdateCmd struct {
 	launchArg
-	Set []string `sep:"none" placeholder:"KEY=VALUE" help:"Change local.lr, or a key of the section stop, also of a finished run. May be repeated."`
+	Set   []string `sep:"none" placeholder:"KEY=VALUE" help:"Change local.lr, or a key of the section stop, also of a finished run. May be repeated."`
+	Image string   `placeholder:"IMAGE" help:"On Kubernetes, continue with this image, such as one with a newer weir."`
 }
 
 func (launchUpdateCmd) Help() string {
@@ -42,6 +43,9 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 		if err != nil {
 			return err
 		}
+		if c.Image != "" && (l.Image == "" || len(strings.Fields(c.Image)) != 1) {
+			return console.Usagef("--image %q: must name an image, and is only for a launch on Kubernetes", c.Image)
+		}
 		steering := runfolder.Steering(c.Set)
 		results, minVersion, err := fetchBeforeUpdate(ctx, term, l, b)
 		if err != nil {
@@ -61,6 +65,7 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 		if err := l.RecordCopies(ctx, term.Err); err != nil {
 			return err
 		}
+		l.Image = cmp.Or(c.Image, l.Image)
 		if err := b.Update(ctx, project); err != nil {
 			return err
 		}
@@ -126,6 +131,11 @@ func fetchBeforeUpdate(
 	}
 	if s := state.Status; s != nil && s.Stopped == "" { // their tables lag behind, and they may yet close the open window
 		minVersion = s.Version + 2
+	}
+	if upgrader, hasCopies := b.(launch.Upgrader); hasCopies { // the machines' own weir packs the results
+		if err := upgrader.Upgrade(ctx); err != nil {
+			return "", 0, err
+		}
 	}
 	results, err = new(launchFetchCmd).fetchResultsLocked(ctx, term, l, b, state.Stage)
 	return results, minVersion, err

@@ -15,7 +15,7 @@ import (
 
 // Backend controls a launch on its cluster. A Start or a Scale that fails leaves the run as it was.
 type Backend interface {
-	// Start submits the launch, or continues it. It leaves alone what runs.
+	// Start submits the launch, or continues it. It leaves alone what runs this build.
 	Start(ctx context.Context) error
 	// Pause stops the workers, and keeps all state. A round that outlasts their drain timeout is lost.
 	Pause(ctx context.Context) error
@@ -39,6 +39,12 @@ type Backend interface {
 	HasState(ctx context.Context) (bool, error)
 	// Delete ends all processes, and removes their state. With isForced, it skips what it cannot reach.
 	Delete(ctx context.Context, isForced bool) error
+}
+
+// Upgrader is a Backend whose machines have copies of weir. Its Start and its Scale upgrade them by themselves.
+type Upgrader interface {
+	// Upgrade gives this build to the machines that have another one, and leaves their processes stopped.
+	Upgrade(ctx context.Context) error
 }
 
 // Launcher is what the package of a back end provides.

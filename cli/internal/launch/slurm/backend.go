@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -224,8 +225,12 @@ func (s *backend) ControlRun(ctx context.Context, command ...string) error {
 // Start implements launch.Backend.
 func (s *backend) Start(ctx context.Context) error {
 	jobs, err := s.listJobs(ctx)
+	hasBegun := func(state string) bool { return !strings.HasPrefix(state, "PENDING") }
+	if err == nil && !slices.ContainsFunc(slices.Collect(maps.Values(jobs)), hasBegun) {
+		err = s.linkThisBuild(ctx)
+	}
 	for _, number := range launch.ListSortedKeys(jobs) {
-		if strings.HasSuffix(jobs[number], " JobHeldUser") && len(jobs) == 1 { // an interrupted command has left it
+		if strings.HasSuffix(jobs[number], " JobHeldUser") && len(jobs) == 1 && err == nil { // an interrupted command has left it
 			err = s.releaseJob(ctx, s.locateJob(number))
 		}
 	}
@@ -366,7 +371,7 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 		}
 	}
 	if err == nil {
-		err = resized.Save()
+		err = cmp.Or(s.linkThisBuild(ctx), resized.Save())
 	}
 	if err == nil && next.number != "" {
 		err = s.releaseJob(ctx, next)

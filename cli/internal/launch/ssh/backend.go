@@ -186,6 +186,11 @@ func (s *backend) Start(ctx context.Context) error {
 	if err := h.checkEnvironment(ctx, processes); err != nil {
 		return err
 	}
+	if !isNew {
+		if _, err := s.upgradeMachines(ctx, h, in); err != nil {
+			return err
+		}
+	}
 	err := s.installAndStart(ctx, h, processes)
 	if err == nil {
 		return nil
@@ -396,6 +401,9 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 	if err != nil {
 		return err
 	}
+	if in, err = s.upgradeAndContinue(ctx, h, in); err != nil {
+		return err
+	}
 	resized.LostMachines = s.listLostMachines(in, r)
 	save := func(l *launch.Launch) error { return cmp.Or(l.Save(), layout{l}.writeCluster(), l.ReopenResults()) }
 	var installed []string
@@ -404,6 +412,10 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 		install: func(ctx context.Context, machine string) error {
 			if h.runRemotely(ctx, machine, nil, nil, "[ ! -e "+h.Dir+" ]") == nil { // machines may share their home folder
 				installed = append(installed, machine)
+			}
+			returning := inspection{{Process: Process{Machine: machine}}} // it may have been removed before an upgrade
+			if _, err := s.upgradeMachines(ctx, h, returning); err != nil {
+				return err
 			}
 			return s.installProject(ctx, machine)
 		},
