@@ -105,12 +105,20 @@ func (d FileDigests) FindChangedInputFile(dir string, cfg config.Config) (string
 	all := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(now))
 	slices.Sort(all)
 	for _, file := range all {
-		if before[file] == "" && !semantics.Has(cfg.Rules(), semantics.CheckedTables) && dataset.IsNewTestFile(file, all) {
-			continue // the run's release did not find this file, so the run does not read it
+		if before[file] == "" && isUnreadTestFile(cfg, file, all) {
+			continue
 		}
 		if before[file] != now[file] {
 			return file, nil
 		}
 	}
 	return "", nil
+}
+
+// isUnreadTestFile reports whether the run's release did not find this test table of one of the files, so that the run does not read it.
+func isUnreadTestFile(cfg config.Config, file string, files []string) bool {
+	if !semantics.Has(cfg.Rules(), semantics.CheckedTables) {
+		return dataset.IsNewTestFile(file, files)
+	}
+	return !semantics.Has(cfg.Rules(), semantics.TestTablesAfterAcronyms) && dataset.IsTestFileAfterAcronym(file, files)
 }

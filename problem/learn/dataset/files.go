@@ -107,6 +107,15 @@ func IsNewTestFile(file string, tables []string) bool {
 	})
 }
 
+// IsTestFileAfterAcronym reports whether file is the test table of one of the tables only with Options.SplitsAcronyms.
+func IsTestFileAfterAcronym(file string, tables []string) bool {
+	file = strings.TrimSuffix(file, ".gz")
+	return slices.ContainsFunc(tables, func(table string) bool {
+		table = strings.TrimSuffix(table, ".gz")
+		return findTestFile(table, true) == file && findTestFile(table, false) != file
+	})
+}
+
 // exists reports whether a file exists, with or without a further .gz.
 func exists(path string) bool {
 	_, plain := os.Stat(path)
