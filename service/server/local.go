@@ -31,7 +31,7 @@ func (h *runHost) reconcileLocalRun(r *service.Run, p *keeper.Process) (a servic
 		a.Metric = primaryMetric(&newest)
 		return a
 	}
-	job := keeper.Job{Build: r.Build}
+	job := keeper.Job{Build: keeper.Build} // no other machine has a part in the run, and its trainer imports the upgraded package
 	_, err := h.ensureBundleUnpacked(r, p.Dir)
 	if err == nil {
 		job.Args, job.Env, err = prepareLocalCommand(p.Dir)
