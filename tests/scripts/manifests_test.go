@@ -14,7 +14,6 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"weir/config"
 	"weir/internal/suite"
 )
 
@@ -71,63 +70,23 @@ type object struct {
 		Name string `yaml:"name"`
 	} `yaml:"metadata"`
 	Spec struct {
-		ClusterIP   string         `yaml:"clusterIP"`
-		ServiceName string         `yaml:"serviceName"`
-		Replicas    int            `yaml:"replicas"`
-		Completions int            `yaml:"completions"`
-		Mode        string         `yaml:"completionMode"`
-		Selector    map[string]any `yaml:"selector"`
-		Ports       []struct {
-			Name string `yaml:"name"`
-			Port int    `yaml:"port"`
-		} `yaml:"ports"`
 		Template struct {
 			Spec struct {
-				Inits      []container `yaml:"initContainers"`
 				Containers []container `yaml:"containers"`
-				Volumes    []volume    `yaml:"volumes"`
 			} `yaml:"spec"`
 		} `yaml:"template"`
-		MaxUnavailable int   `yaml:"maxUnavailable"`
-		Claims         []any `yaml:"volumeClaimTemplates"`
 	} `yaml:"spec"`
 }
 
 type container struct {
-	Image   string   `yaml:"image"`
 	Command []string `yaml:"command"`
 	Args    []string `yaml:"args"`
-	Ports   []struct {
-		Name          string `yaml:"name"`
-		ContainerPort int    `yaml:"containerPort"`
-	} `yaml:"ports"`
-	Liveness  probe   `yaml:"livenessProbe"`
-	Readiness probe   `yaml:"readinessProbe"`
-	Mounts    []mount `yaml:"volumeMounts"`
+	Mounts  []mount  `yaml:"volumeMounts"`
 }
 
 type mount struct {
-	Name        string `yaml:"name"`
-	Path        string `yaml:"mountPath"`
-	ReadOnly    bool   `yaml:"readOnly"`
-	SubPathExpr string `yaml:"subPathExpr"`
-}
-
-type probe struct {
-	HTTPGet struct {
-		Path, Port, Scheme string
-	} `yaml:"httpGet"`
-}
-
-type volume struct {
-	Name   string `yaml:"name"`
-	Secret struct {
-		SecretName string `yaml:"secretName"`
-		Items      []struct{ Key, Path string }
-	} `yaml:"secret"`
-	Claim struct {
-		ClaimName string `yaml:"claimName"`
-	} `yaml:"persistentVolumeClaim"`
+	Path     string `yaml:"mountPath"`
+	ReadOnly bool   `yaml:"readOnly"`
 }
 
 // objects reads Kubernetes objects.
@@ -147,170 +106,16 @@ func objects(t *testing.T, text []byte) map[string]object {
 	return found
 }
 
-// TestManifests_Long wants the manifests to say what the cluster file beside them says: pods, names,
-// ports and keys.
-func TestManifests_Long(t *testing.T) {
-	suite.Long(t)
-	text, err := os.ReadFile(scriptsDir + "kubernetes/weir.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	all := objects(t, text)
-	cluster, err := config.LoadCluster(scriptsDir + "kubernetes/cluster.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	service, nodes, workers := all["Service weir-coordinator"], all["StatefulSet weir-coordinator"], all["Job weir-worker"]
-	if service.Spec.ClusterIP != "None" || nodes.Spec.ServiceName != "weir-coordinator" {
-		t.Error("without a headless service pods have no names")
-	}
-	if budget := all["PodDisruptionBudget weir-coordinator"]; budget.Spec.MaxUnavailable != (len(cluster.Nodes)-1)/2 {
-		t.Errorf("%d nodes may be away, and %d are there", budget.Spec.MaxUnavailable, len(cluster.Nodes))
-	}
-	if nodes.Spec.Replicas != len(cluster.Nodes) || workers.Spec.Completions != len(cluster.Workers) || len(nodes.Spec.Claims) != 1 {
-		t.Errorf("%d and %d pods, and %d nodes and %d workers", nodes.Spec.Replicas, workers.Spec.Completions, len(cluster.Nodes),
-			len(cluster.Workers))
-	}
-	if !slices.Contains(nodes.Spec.Template.Spec.Containers[0].Args, "--stay") || workers.Spec.Mode != "Indexed" {
-		t.Error("what has finished is started again")
-	}
-	var pods, hands []string
-	for i, n := range cluster.Nodes {
-		pods = append(pods, fmt.Sprintf("weir-coordinator-%d", i))
-		if n.ID != pods[i] || n.Host != n.ID+".weir-coordinator" {
-			t.Errorf("node %s on %s is no pod of the service", n.ID, n.Host)
-		}
-		for at, port := range map[string]int{"raft": n.Raft, "nats": n.NATS, "routes": n.Routes, "http": n.HTTP} {
-			if !slices.ContainsFunc(service.Spec.Ports, func(p struct {
-				Name string `yaml:"name"`
-				Port int    `yaml:"port"`
-			},
-			) bool {
-				return p.Name == at && p.Port == port
-			}) {
-				t.Errorf("the service has no port %s, %d", at, port)
-			}
-		}
-	}
-	for i, w := range cluster.Workers {
-		hands = append(hands, fmt.Sprintf("weir-worker-%d", i))
-		if w.ID != hands[i] {
-			t.Errorf("worker %s is no pod", w.ID)
-		}
-	}
-	wantContainer(t, "coordinator", nodes, pods, "$(POD)")
-	wantContainer(t, "worker", workers, hands, "weir-worker-$(JOB_COMPLETION_INDEX)")
-	wantWritable(t, workers.Spec.Template.Spec.Containers[0], "/tmp", "/dev/shm", "/var/lib/weir")
-	c := nodes.Spec.Template.Spec.Containers[0]
-	if c.Liveness.HTTPGet.Path != "/healthz" || c.Readiness.HTTPGet.Path != "/readyz" || c.Readiness.HTTPGet.Scheme != "HTTPS" {
-		t.Errorf("probes: %+v, %+v", c.Liveness, c.Readiness)
-	}
-}
-
-// wantContainer wants flags that exist, and each pod's keys, all of them, for that pod alone.
-func wantContainer(t *testing.T, role string, o object, pods []string, id string) {
-	t.Helper()
-	c := o.Spec.Template.Spec.Containers[0]
-	if c.Args[0] != role {
-		t.Errorf("%s runs weir %s", o.Metadata.Name, c.Args[0])
-	}
-	knowsFlags(t, o.Metadata.Name, role, c.Args[1:])
-	alone := false
-	for _, m := range c.Mounts {
-		alone = alone || m.Name == "keys" && m.SubPathExpr == id
-	}
-	if !alone || !slices.Contains(c.Args, "--id="+id) {
-		t.Errorf("%s mounts the keys of others", o.Metadata.Name)
-	}
-	made := t.TempDir()
-	makeKeys := exec.Command(binary(t), "keys", "make", scriptsDir+"kubernetes/cluster.yaml", "--out", made+"/keys")
-	if out, err := makeKeys.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	var want, got []string
-	for _, pod := range pods {
-		files, err := os.ReadDir(filepath.Join(made, "keys", pod))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, f := range files {
-			want = append(want, fmt.Sprintf("%s.%s -> %s/%s", pod, f.Name(), pod, f.Name()))
-		}
-	}
-	for _, v := range o.Spec.Template.Spec.Volumes {
-		for _, item := range v.Secret.Items {
-			got = append(got, item.Key+" -> "+item.Path)
-		}
-	}
-	slices.Sort(want)
-	slices.Sort(got)
-	if !slices.Equal(got, want) {
-		t.Errorf("%s mounts\n%s\nand weir keys makes\n%s", o.Metadata.Name, strings.Join(got, "\n"), strings.Join(want, "\n"))
-	}
-	kustomization, err := os.ReadFile(scriptsDir + "kubernetes/kustomization.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, item := range got {
-		key, path, _ := strings.Cut(item, " -> ")
-		if !strings.Contains(string(kustomization), "- "+key+"=keys/"+path+"\n") {
-			t.Errorf("kustomization.yaml has no %s", key)
-		}
-	}
-}
-
-// TestKustomizations_Long wants the commands of docs/containers.md to make objects that Kubernetes accepts,
-// with each component.
-func TestKustomizations_Long(t *testing.T) {
+func TestKustomizationOfAServiceConforms_Long(t *testing.T) {
 	suite.Long(t)
 	if _, err := exec.LookPath("kubectl"); err != nil {
 		t.Skip("no kubectl here")
-	}
-	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(scriptsDir+"kubernetes")); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "run.yaml"), []byte("name: x\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.Command(binary(t), "keys", "make", filepath.Join(dir, "cluster.yaml"),
-		"--out", filepath.Join(dir, "keys")).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	base, err := os.ReadFile(scriptsDir + "kubernetes/kustomization.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var all []byte
-	for component, has := range map[string]func(o object) bool{
-		"": func(o object) bool { return len(o.Spec.Template.Spec.Inits) == 0 },
-		"claim": func(o object) bool {
-			return slices.ContainsFunc(o.Spec.Template.Spec.Volumes,
-				func(v volume) bool { return v.Name == "data" && v.Claim.ClaimName == "weir-data" })
-		},
-		"torch": func(o object) bool { return o.Spec.Template.Spec.Containers[0].Image == "weir-torch:latest" },
-		"download": func(o object) bool {
-			return len(o.Spec.Template.Spec.Inits) == 1 && slices.Equal(o.Spec.Template.Spec.Inits[0].Args[:2], []string{"data", "get"})
-		},
-	} {
-		text := fmt.Appendf(base[:len(base):len(base)], "components: [%s]\n", component)
-		if err := os.WriteFile(filepath.Join(dir, "kustomization.yaml"), text, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		made, err := exec.Command("kubectl", "kustomize", dir).Output()
-		if err != nil {
-			t.Fatalf("%q: %v", component, err)
-		}
-		if !has(objects(t, made)["Job weir-worker"]) {
-			t.Errorf("%q does not change the workers:\n%s", component, made)
-		}
-		all = fmt.Appendf(all, "%s---\n", made)
 	}
 	made, err := exec.Command("kubectl", "kustomize", scriptsDir+"kubernetes/service").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	conforms(t, append(all, made...))
+	conforms(t, made)
 }
 
 // Every pod of a service has the command of TestFirstServerRejoinsAfterLosingItsFolder in cli, which

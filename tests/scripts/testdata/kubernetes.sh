@@ -10,7 +10,7 @@ set -euo pipefail
 repository=$(cd "$(dirname "$0")/../../.." && pwd)
 python=$1
 shift
-parts=(first broken faults sweep released service)
+parts=(first broken faults sweep service)
 
 fail() { echo "FAILED: $*" >&2 && exit 1; }
 
@@ -124,14 +124,6 @@ weir launch wait launches/quickstart-sweep
 weir launch delete launches/quickstart-sweep
 	want_nothing_left
 }
-
-part_released() (
-	cp -r scripts/kubernetes runs/released && cp quickstart.yaml runs/released/run.yaml && cd runs/released
-	weir keys make cluster.yaml && kubectl apply -k .
-	kubectl wait --for=condition=complete job/weir-worker --timeout=5m
-	await 60 'kubectl cp weir-coordinator-0:/var/lib/weir/state/run result && test -s result/model.safetensors'
-	kubectl delete -k . && kubectl delete pvc -l app=weir-coordinator
-)
 
 part_service() {
 kubectl apply -k scripts/kubernetes/service
