@@ -491,8 +491,8 @@ func (m *mallory) greet(config string) []protocol.Note {
 
 // takeover names the others' clients as its own.
 func (m *mallory) takeover() {
-	m.ask(m.subjects.Hello(), m.inbox,
-		protocol.Encode(protocol.Hello{Release: build.Number, Worker: "mallory", Process: mallorysProcess, Clients: members(0, 1, 2, 3, 4, 5)}))
+	h := protocol.Hello{Release: build.Number, Worker: "mallory", Process: mallorysProcess, Clients: members(0, 1, 2, 3, 4, 5)}
+	m.ask(m.subjects.Hello(), m.inbox, protocol.Encode(h))
 }
 
 // deputy has nodes answer where it may not publish itself.

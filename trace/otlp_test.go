@@ -120,7 +120,8 @@ func TestSend(t *testing.T) {
 
 // What a collector refuses is an error with its own words.
 func TestRefusedSpans(t *testing.T) {
-	partial := appendBytes(nil, 1, appendBytes(appendVarintField(nil, 1, 2), 2, "too old")) // partial_success: rejected_spans, error_message
+	// The field partial_success, with rejected_spans and error_message.
+	partial := appendBytes(nil, 1, appendBytes(appendVarintField(nil, 1, 2), 2, "too old"))
 	for want, answer := range map[string]http.HandlerFunc{
 		"400 Bad Request malformed": func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "malformed", http.StatusBadRequest)
