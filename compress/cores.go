@@ -34,7 +34,9 @@ type encodedFrame struct {
 }
 
 // appendLloydFrames appends the frames of the trained parameters, and returns their compression error.
-func (enc *Encoder[T]) appendLloydFrames(out []byte, id ID, epoch, step uint32, finish func([]byte, Header)) (_ []byte, errorNorm2 float64) {
+func (enc *Encoder[T]) appendLloydFrames(
+	out []byte, id ID, epoch, step uint32, finish func([]byte, Header),
+) (_ []byte, errorNorm2 float64) {
 	c, l, s := enc.codec, &enc.lanes, &enc.step
 	trained := &c.segments[0]
 	if size := trained.numFragments*HeaderSize + trained.coder.payloadBound(trained.hi); cap(out)-len(out) < size {
