@@ -17,6 +17,8 @@ type build struct {
 	dir       string // has the binary weir
 	sourceDir string
 	python    string // the interpreter; empty if there is none
+
+	forcedGate string // see gates.go
 }
 
 func (b build) binary() string { return filepath.Join(b.dir, "weir") }
@@ -29,7 +31,7 @@ func (b build) commandInDir(dir string) command {
 	}
 	return command{dir: dir, env: []string{
 		"PATH=" + strings.Join(path, string(os.PathListSeparator)), "WEIR_BINARY=" + b.binary(),
-		"PYTHONPATH=" + filepath.Join(b.sourceDir, "python"), "SOURCE=" + b.sourceDir,
+		"PYTHONPATH=" + filepath.Join(b.sourceDir, "python"), "SOURCE=" + b.sourceDir, forcedGateVariable + "=" + b.forcedGate,
 	}}
 }
 

@@ -56,7 +56,7 @@ func (c command) output(ctx context.Context, name string, args ...string) (strin
 
 // runScript runs a shell script with its output in the file program.log, and then ends the processes that it has left.
 // A pipe in place of that file would stay open for as long as any of them runs.
-func (c command) runScript(ctx context.Context, script string) error {
+func (c command) runScript(ctx context.Context, script string, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.timeout, commandTimeout))
 	defer cancel()
 	log, err := os.Create(filepath.Join(c.dir, "program.log"))
@@ -64,7 +64,7 @@ func (c command) runScript(ctx context.Context, script string) error {
 		return err
 	}
 	defer log.Close()
-	cmd := c.prepare(ctx, "bash", "-c", script)
+	cmd := c.prepare(ctx, "bash", append([]string{"-c", script, "bash"}, args...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		return err

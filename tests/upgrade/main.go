@@ -6,6 +6,8 @@
 //
 // A check's name begins with its group:
 //
+//	stored     today's build continues the folders that a release has stored
+//	gate       a test fails when a gate of internal/semantics is forced on
 //	api        the newest release's Go and Python names, commands, flags, keys and configs, read from git
 //	program    a user's shell script gives the facts that it gave with that release
 //	generated  the same for the programs of families.go
@@ -14,6 +16,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -45,7 +48,8 @@ type options struct {
 	Binary  string `type:"existingfile" help:"The source's binary, instead of building it."`
 	Python  string `placeholder:"PROGRAM" help:"A Python with numpy and torch (default: that of .ci/run --install)."`
 	Keep    string `type:"path" placeholder:"DIR" help:"New folder for the runs and logs, which then stay."`
-	Record  bool   `help:"Store the outcomes of the programs, instead of comparing them."`
+	Record  bool   `help:"Store the outcomes of the programs, and the missing folders of --release, instead of checking them."`
+	Release string `placeholder:"VERSION" help:"With --record, the release that the source is (default: the newest)."`
 	Verbose bool   `short:"v" help:"Print every check, with its time."`
 }
 
@@ -141,14 +145,27 @@ func collectChecks(ctx context.Context, o options, work string) ([]check, error)
 	if err != nil {
 		return nil, err
 	}
-	checks := listProgramChecks(today, o)
+	var versions []string
+	for _, r := range releases {
+		versions = append(versions, r.version)
+	}
+	o.Release = cmp.Or(o.Release, versions[len(versions)-1])
+	var checks []check
+	if !o.Record || o.Release == versions[len(versions)-1] {
+		checks = listProgramChecks(today, o)
+	}
+	checks = append(checks, listStoredChecks(today, versions, o)...)
 	if !o.Record {
 		newest := comparison{release: releases[len(releases)-1], today: today}
 		newest.old = build{sourceDir: filepath.Join(work, "release"), python: today.python}
 		if err := newest.release.extract(ctx, newest.old.sourceDir); err != nil {
 			return nil, err
 		}
-		checks = append(checks, newest.listAPIChecks()...)
+		gateChecks, err := listGateChecks(today, listStoredFolders(versions), filepath.Join(work, "forced"))
+		if err != nil {
+			return nil, err
+		}
+		checks = slices.Concat(checks, newest.listAPIChecks(), gateChecks)
 	}
 	for i, c := range checks {
 		if c.needsPython && today.python == "" {

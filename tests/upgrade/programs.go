@@ -14,7 +14,7 @@ import (
 	"sync"
 )
 
-//go:embed testdata/prelude.bash testdata/programs testdata/generated
+//go:embed testdata/prelude.bash testdata/programs testdata/generated testdata/stored
 var scriptFiles embed.FS
 
 func readEmbedded(name string) string {
@@ -33,14 +33,14 @@ type program struct {
 	needsOldestTorch bool
 }
 
-// listPrograms returns the generated programs first, because some of them wait for a minute.
+// listPrograms returns the written programs and the clusters first, because some of them wait for a minute.
 var listPrograms = sync.OnceValue(func() (programs []program) {
-	for _, f := range families {
-		programs = append(programs, f.generatePrograms()...)
-	}
 	files, _ := fs.Glob(scriptFiles, "testdata/programs/*.sh") //nolint:errcheck // the pattern is valid
 	for _, file := range files {
 		programs = append(programs, program{name: "program/" + strings.TrimSuffix(path.Base(file), ".sh"), script: readEmbedded(file)})
+	}
+	for _, f := range families {
+		programs = append(programs, f.generatePrograms()...)
 	}
 	return programs
 })

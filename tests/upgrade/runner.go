@@ -97,6 +97,8 @@ func (r *runner) runCheck(ctx context.Context, c check) error {
 	case ctx.Err() != nil:
 	case errors.Is(err, errNoPython):
 		r.skipped++
+	case errors.Is(err, errNoNamespaces):
+		fmt.Fprintf(r.out, "left out: %s: %v\n", c.name, errNoNamespaces)
 	case len(failures) > 0:
 		r.failed++
 		fmt.Fprintf(r.out, "FAIL %s (%.1f s)\n", c.name, time.Since(began).Seconds())

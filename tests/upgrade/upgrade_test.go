@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 )
 
 // A commit can add a release to the table, but cannot drop one or point it to another commit.
@@ -58,7 +60,8 @@ func TestReleasesStayListed(t *testing.T) {
 }
 
 func TestAllowedDifferences(t *testing.T) {
-	const changelog = "## 0.2.0\n### Action needed\n* Write `a`, and not `b`.\n### Added\n* A flag.\n## 0.1.0\n### Action needed\n* Run it again.\n"
+	const changelog = "## 0.2.0\n### Action needed\n* Write `a`, and not `b`.\n### Added\n* A flag.\n" +
+		"## 0.1.0\n### Action needed\n* Run it again.\n"
 	allowed, err := parseAllowed("# comment\nchangelog: Write `a`\n  api/keys b c\n\nundocumented: an alias\n  api/go pub.Old\n", changelog)
 	if err != nil {
 		t.Fatal(err)
@@ -172,5 +175,24 @@ func TestInternalTypesInPublicSignaturesNeedAnAlias(t *testing.T) {
 		if leaks, err := findUnnameableTypes(today, []string{"weir/pub"}); err != nil || len(leaks) != want {
 			t.Errorf("%q: %v, %v", alias, leaks, err)
 		}
+	}
+}
+
+func TestEveryReleaseHasItsStoredFolders(t *testing.T) {
+	page, err := os.ReadFile("../../" + releasesPage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var versions, want []string
+	for _, row := range releaseRowPattern.FindAllStringSubmatch(string(page), -1) {
+		versions = append(versions, row[1])
+	}
+	for _, s := range listStoredFolders(versions) {
+		want = append(want, s.findArchive())
+	}
+	slices.Sort(want)
+	got, err := filepath.Glob(archivesFolder + "/*/*")
+	if diff := cmp.Diff(want, got); err != nil || len(got) == 0 || diff != "" {
+		t.Errorf("store what is missing with --record --release VERSION --source CHECKOUT: %v\n%s", err, diff)
 	}
 }

@@ -2,7 +2,7 @@
 # SOURCE is that build's repository, and PORT the first of four free ports. A failed command fails the check.
 set -eu
 export TOP=$PWD PATH=$PWD/bin:$PATH OMP_NUM_THREADS=1 PYTHONDONTWRITEBYTECODE=1
-mkdir bin project
+mkdir -p bin project
 cd project
 
 fact() { echo "$1: ${*:2}" >>"$TOP/facts"; }
