@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import torch
+import torch._utils
 
 # The compiler knows these functions by identity. The public one came with PyTorch 2.3.
 is_compiling: Callable[[], bool] = (
