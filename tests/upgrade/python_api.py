@@ -44,13 +44,22 @@ USES: dict[str, Callable[[], Any]] = {
 Parameter = dict[str, Any]
 
 
+class StubClass(type):
+    """Stands in for a framework's class, or for a module within the framework."""
+
+    def __getattr__(cls, name: str) -> type:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        return StubClass(name, (), {})
+
+
 class Stub(ModuleType):
     """Stands in for a framework, whose import takes seconds and changes no signature."""
 
     def __getattr__(self, name: str) -> type:
         if name.startswith("__"):
             raise AttributeError(name)
-        return type(name, (), {})
+        return StubClass(name, (), {})
 
 
 class StubFinder(Loader):
