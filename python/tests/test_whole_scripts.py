@@ -23,7 +23,7 @@ from weir._join.optimizers import Optimizers, Schedule
 from weir._protocol.notices import UnsupportedError
 from weir._round.copies import EarlyCopies, EvaluationWatch
 from weir._torch.binding import Module
-from weir._torch.rounding import add_change
+from weir._torch.rounding import add_rounded_change
 
 X = torch.ones(2)
 
@@ -115,7 +115,7 @@ def test_a_narrow_model_is_written_back_as_by_the_plain_formula(narrow, shape, i
     view = torch.randn(*shape, 2)[..., 0] if is_strided else torch.randn(shape)
     trained = (view + torch.randn(shape) * (torch.rand(shape) < 0.5)).to(narrow)
     expected = view + (trained.float() - view.to(narrow).float())
-    add_change(view, trained, narrow)
+    add_rounded_change(view, trained, narrow)
     assert view.equal(expected)
 
 
