@@ -166,7 +166,7 @@ func (n *node[T]) logDigestAtStop() {
 		applied := make(chan error, 1)
 		go func() { applied <- n.quorum.Barrier() }()
 		select {
-		case <-applied:
+		case <-applied: //nolint:errcheck // the node stops either way, and only a later check lacks the digest
 		case <-time.After(stopDigestTimeout):
 		}
 	}

@@ -120,7 +120,9 @@ func TestAnExtensionKeepsTheVersionsOfAFinishedRun(t *testing.T) {
 
 func TestAnExtensionGivesTheLongerRun(t *testing.T) {
 	for _, policy := range everyPolicy {
-		for _, stops := range [][2]string{{"{versions: 7}", "{versions: 15}"}, {"{time: 9s}", "{time: 20s}"}, {"{rounds: 4}", "{rounds: 9}"}} {
+		for _, stops := range [][2]string{
+			{"{versions: 7}", "{versions: 15}"}, {"{time: 9s}", "{time: 20s}"}, {"{rounds: 4}", "{rounds: 9}"},
+		} {
 			loadWithStop := func(stop string) config.Config {
 				return newBowlLoader(t, "aggregate.kind="+policy, "stop="+stop)("0")
 			}

@@ -33,7 +33,8 @@ func finishWithoutEnd(t *testing.T, eventsPerCheckpoint int, sets ...string) fol
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.run(rec, f.cfg, Options{KeepsEnd: func(int64) bool { return false }, eventsPerCheckpoint: eventsPerCheckpoint}); err != nil {
+	options := Options{KeepsEnd: func(int64) bool { return false }, eventsPerCheckpoint: eventsPerCheckpoint}
+	if _, err := f.run(rec, f.cfg, options); err != nil {
 		t.Fatal(err)
 	}
 	return f
@@ -91,7 +92,8 @@ func TestARunWithoutItsEndIsExtendedAsIfItHadIt(t *testing.T) {
 			got, warnings, err := f.extend(20)
 			f.cfg.Stop.Versions = 20
 			whole, errWhole := Run(t.Context(), f.cfg, Options{})
-			if cmp.Or(err, errWhole) != nil || got.Summary.ModelDigest != whole.Summary.ModelDigest || strings.Contains(warnings, "another model") {
+			if cmp.Or(err, errWhole) != nil || got.Summary.ModelDigest != whole.Summary.ModelDigest ||
+				strings.Contains(warnings, "another model") {
 				t.Errorf("%s: the extended run has another model: %v, %v, %s", policy, err, errWhole, warnings)
 			}
 		}
