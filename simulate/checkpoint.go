@@ -205,6 +205,9 @@ func readSemanticsVersion(in *bufio.Reader) (ledger.Rules, error) {
 		return 0, fmt.Errorf("it has format %d, this weir reads %d to %d: resume with the weir version that started the run", format,
 			checkpointFormat, newest)
 	}
+	if string(line) != fmt.Sprintf(checkpointHeaderFormat, format) { // one wrong bit turns 13 into 03, which has no checksum
+		return 0, errDamagedCheckpoint
+	}
 	return ledger.Rules(format - checkpointFormat), nil
 }
 
