@@ -186,6 +186,8 @@ func TestContraction_Long(t *testing.T) {
 				return
 			case signCoder[float64]:
 				stated = 1 / float64(min(n, signBlockSize))
+			case lloydCoder[float64]: // like sign, it states what Gaussian values keep
+				stated = 1 / float64(min(n, lloydBlockSize))
 			case topKCoder[float64]:
 				stated *= guaranteedContraction(coder.Values)
 			case blockTopKCoder[float64]:
