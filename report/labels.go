@@ -75,7 +75,7 @@ func (c Comparison) Notes() []string {
 }
 
 // maxDescribedDifferences is the number of keys whose values stand with a table.
-const maxDescribedDifferences = 12
+const maxDescribedDifferences = 16
 
 // DescribeDifferences returns a sentence for each difference between the labelled rows of a table.
 func DescribeDifferences(all []config.SettingDifference, labels []string) (notes []string) {

@@ -154,7 +154,7 @@ var spokenAs = map[string]string{
 	"aggregate.kind": "policy: ", "aggregate.size": "updates? a version", "aggregate.memory": "update memory",
 	"compress.memory": "update memory", "aggregate.fresh": "fresh weight", "aggregate.weights": " weights",
 	"staleness.kind": "staleness discount|penalty", "outer.kind": "outer|FedAdam", "selection.kind": "selection by",
-	"local.pipeline": "pipelined", "compress.feedback": "EControl|error feedback|EF21",
+	"local.pipeline": "pipelined", "local.overlap": "overlap as needed", "compress.feedback": "EControl|error feedback|EF21",
 }
 
 func formatFirstLines(c config.Config) string {
