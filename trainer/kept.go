@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// maxRetainedStateBytes is the size up to which a client's state may be the name of files.
-const maxRetainedStateBytes = 256
+// maxRetainedStateBytes is the size up to which a client's state may name files.
+const maxRetainedStateBytes = 256 << 10
 
 const keptFolderSuffix = ".kept"
 

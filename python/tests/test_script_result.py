@@ -45,16 +45,35 @@ def list_findings(folder: Path) -> list[str]:
     return [finding["kind"] for finding in summary["findings"]]
 
 
-def test_a_failed_ending_other_data_and_a_changed_flag_are_named(tmp_path: Path) -> None:
-    ended = simulate(
-        tmp_path,
-        before="y += 9 * (client == '1'); model.register_buffer('ready', torch.tensor(False))",
-        between="model.ready.fill_(True)",
-        after="print(undefined)",
-    )
+def test_a_failed_ending_and_other_data_are_named(tmp_path: Path) -> None:
+    ended = simulate(tmp_path, before="y += 9 * (client == '1')", after="print(undefined)")
     assert ended.returncode == 1 and "no script has come to its end" in ended.stderr
-    expected = {"no_script_ended", "samples_differ", "metrics_differ", "trainer:buffer_not_saved"}
+    expected = {"no_script_ended", "samples_differ", "metrics_differ"}
     assert expected <= set(list_findings(tmp_path))
+
+
+WITH_UNSENT_TENSORS = """
+model.register_buffer("epochs", torch.tensor(0))
+model.register_buffer("seen", torch.zeros({seen}, dtype=torch.bool))
+model.bias.requires_grad_(False)
+losses = iter([2, 1, 3])
+"""
+
+
+@pytest.mark.parametrize("seen", [3, pytest.param(1 << 17, marks=full)])
+def test_a_loaded_model_has_its_unsent_tensors_or_is_refused(tmp_path: Path, seen: int) -> None:
+    before = WITH_UNSENT_TENSORS.format(seen=seen)
+    between = "loader.report(val_loss=next(losses)); model.epochs += 1; model.seen[epoch] = True"
+    ended = simulate(tmp_path, before=before, between=between, after="torch.save(model.bias, 'b')")
+    assert ended.returncode == 0 and "warning" not in ended.stderr, ended.stderr
+    run, model = weir.read(tmp_path / "run"), torch.nn.Linear(40, 1)
+    exec(before, {"model": model, "torch": torch})
+    with pytest.raises(ValueError, match="bias has other values" if seen == 3 else "changed seen"):
+        run.load_into(model)
+    if seen == 3:
+        model.bias.data = torch.load(tmp_path / "b").detach().bfloat16()
+        assert run.load_into(model, "best").epochs == 1
+        assert run.load_into(model).epochs == 2 and model.seen.tolist() == [True, True, False]
 
 
 @full

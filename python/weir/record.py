@@ -80,7 +80,8 @@ class Record:
     def state_dict(self, which: int | Literal["final", "best"] = "final") -> dict[str, Any]:
         """Returns a model as torch's `load_state_dict` takes it.
 
-        It lacks the frozen tensors: for a model that has any, see `load_into`.
+        It lacks the frozen tensors: for a model that has any, see `load_into`. That of a prepared
+        script has the integer buffers and the small frozen tensors that training has changed.
 
         Args:
             which: `"final"`, `"best"`, or a version number.
@@ -88,13 +89,15 @@ class Record:
         """
         import torch
 
-        return {name: torch.tensor(array) for name, array in self.model(which).items()}
+        trained = {name: torch.tensor(array) for name, array in self.model(which).items()}
+        return trained | dict(self._read_unsent(which).get("values", {}))
 
     def load_into(self, model: Any, which: int | Literal["final", "best"] = "final") -> Any:
         """Loads a saved model into a torch module, and returns the module.
 
         A run saves only what it has trained. Frozen tensors keep the values that the module has, so
-        build the module as the script did, with its pretrained weights and its adapters.
+        build the module as the script did, with its pretrained weights and its adapters. After a
+        prepared script, other values raise a `ValueError`.
 
         Args:
             model: The torch module, or the list of modules that `weir.prepare` got.
@@ -104,6 +107,7 @@ class Record:
         import torch
 
         from weir._torch.parallel import unwrap
+        from weir._torch.unsent_tensors import check_unsent
 
         whole = (
             torch.nn.ModuleList(map(unwrap, model)) if isinstance(model, list | tuple) else model
@@ -114,8 +118,25 @@ class Record:
                 f"the model lacks {len(unknown)} of the run's {len(saved)} tensors, such as "
                 f"{min(unknown)}: build it as the script did"
             )
+        check_unsent(self._read_unsent(which), module.state_dict())
         module.load_state_dict(saved, strict=False)
         return model
+
+    def _read_unsent(self, which: int | str) -> dict[str, Any]:
+        """Returns what the first machine of a prepared script has noted beside a model."""
+        from weir._torch.unsent_tensors import STATE_KEY
+
+        try:
+            folder = self._states_dir(which)
+        except FileNotFoundError:
+            final = self._read_unsent("final")
+            lacking = [*final.get("lacking", []), *final.get("values", {})]
+            counts = [name for name in lacking if not name.endswith("num_batches_tracked")]
+            return {"samples": final.get("samples", {}), "lacking": counts}
+        paths = sorted(folder.glob("*.state"), key=lambda path: (len(path.name), path.name))
+        data = next(filter(None, map(Path.read_bytes, paths)), b"")
+        # Another trainer's state may have any format.
+        return dict(decode(bytearray(data))[STATE_KEY]) if STATE_KEY.encode() in data else {}
 
     def _model_path(self, which: int | str) -> Path:
         """Returns the file of a model."""

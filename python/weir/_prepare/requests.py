@@ -12,7 +12,6 @@ import torch
 from weir._prepare.early_steps import EarlySteps
 from weir._prepare.site import Site
 from weir._prepare.state080 import convert_states
-from weir._prepare.unsaved_state import UnsavedStateCheck
 from weir._protocol.notices import UnsupportedError
 from weir._round.evaluation import Evaluator
 from weir._round.exchange import Exchange
@@ -22,6 +21,7 @@ from weir._round.overlap import Overlap
 from weir._round.requests import Requests
 from weir._round.training_state import Kept
 from weir._torch.opacus_noise import NoiseGuard
+from weir._torch.unsent_tensors import UnsentTensors
 from weir.trainer import Report
 
 # Up to so many parameters, writing the optimiser's state costs a round little more than its syncs.
@@ -116,7 +116,8 @@ class TimelineRequests:
         self._takes_changes = self._follows_overlap and self.early_steps.takes_changes
         if self._follows_overlap:
             self._kept.add(self.early_steps)
-        self._unsaved_state = UnsavedStateCheck(self.module)
+        self._unsent = UnsentTensors(self.module)
+        self.module.frozen.warns_of_changes = False  # the client's state has them
         self._has_restored = False
         self._newest_version, self._newest_position = -1, 0
 
@@ -209,10 +210,9 @@ class TimelineRequests:
         """
         began = time.monotonic()
         self.exchange.store_model()
-        self._unsaved_state.warn_of_changes()
         if self._large_state is not None:
             self._large_state.record_update(request.end)
-        state = self.exchange.save_state(request.message["round"])
+        state = self.exchange.save_state(request.message["round"], self._unsent.describe())
         fields = {"seconds": time.monotonic() - self._round_began} if self._follows_overlap else {}
         wants_change = continues and self._takes_changes and self.early_steps.takes_changes
         if wants_change:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 from weir._protocol.connection import Connection
@@ -73,14 +74,14 @@ class Exchange:
         self.module.verify()
         self.module.store(self.requests.tensors)
 
-    def save_state(self, round: int) -> bytes:
+    def save_state(self, round: int, fields: Mapping[str, Any] | None = None) -> bytes:
         """Writes the state that belongs to the stored model, and returns what names it."""
         if self._kept is None:
             return b""
         if self.is_cancelled():  # weir discards the round
             self._kept.invalidate()
             return b""
-        return self._kept.save(round)
+        return self._kept.save(round, fields)
 
     def send_update(self, report: Report, state: bytes, **fields: Any) -> None:
         """Answers the open round with the stored model."""

@@ -12,7 +12,7 @@ import io
 import os
 import pickle
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from types import SimpleNamespace
@@ -98,11 +98,12 @@ class Kept:
         """
         self._internal.append(item)
 
-    def save(self, round: int) -> bytes:
+    def save(self, round: int, fields: Mapping[str, Any] | None = None) -> bytes:
         """Writes the state of every rank to disk, and returns the client's state that names it.
 
         Args:
             round: Number of the round that has ended.
+            fields: What else the client's state has.
 
         """
         name = f"{_PREFIX}{round}"
@@ -110,7 +111,7 @@ class Kept:
             name += ".1"
         self._write_file(name)
         self._name = name
-        return state_codec.encode({"kept": name})
+        return state_codec.encode({"kept": name, **(fields or {})})
 
     def save_again(self) -> None:
         """Replaces the state that the next round begins with, if that has files."""

@@ -198,6 +198,15 @@ class Module:
         """Returns by name the buffers that are in the state dict but not sent, such as counters."""
         return {b.name: b.tensor.detach() for b in self._select("reset") if self._was_saved(b)}
 
+    def list_changed_unsent(self) -> list[torch.Tensor]:
+        """Returns the frozen tensors and the unsent buffers that training has changed."""
+        buffers = [
+            b
+            for b, initial in self._initial_buffers.items()
+            if self._was_saved(b) and not b.tensor.equal(initial.to(b.tensor))
+        ]
+        return [bound.tensor for bound in (*buffers, *self.frozen.changed)]
+
     def restore(self, values: Values) -> None:
         """Sets the buffers that are not synchronised, and the frozen tensors that have changed.
 

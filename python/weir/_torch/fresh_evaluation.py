@@ -57,11 +57,6 @@ class UnsavedState:
         """
         self._initial.pop(bound, None)
 
-    def list_changed_counters(self) -> list[str]:
-        """Returns the names of the integer buffers that lack their initial values."""
-        counters = {b: values for b, values in self._initial.items() if b.name not in self._advice}
-        return [b.name for b, values in counters.items() if not b.tensor.equal(values.to(b.tensor))]
-
     def measure(
         self,
         prepare: Callable[[], None],

@@ -44,11 +44,10 @@ class FrozenTensors:
         self._warned = False
         self.changed: dict[Bound, torch.Tensor] = {}
         """The initial values of the tensors that have changed."""
-        self.change_advice = (
-            "It is neither synchronised nor saved, so evaluations and a Trainer's rounds start "
-            "from its initial values. To average it, name it in `statistics`"
-        )
-        """What the warning of a harmless change says about it."""
+        self.warns_of_changes = True
+        """Whether a harmless change is lost, and so deserves a warning."""
+        self.shared_parameters: list[Bound] = []
+        """The frozen parameters that are no copies of trained ones."""
         self.digest = ""
         """Identifies the frozen parameters, which all clients should share; empty without any."""
         self.personal: set[str] = set()
@@ -66,7 +65,7 @@ class FrozenTensors:
         candidates = [b for b, p in places.items() if p.is_parameter or not p.is_saved]
         duplicates = self._constants.find_duplicates([b.own for b in self._trained])
         shared = [b for b, p in places.items() if p.is_parameter and b not in duplicates]
-        self.digest = _digest_samples(shared)
+        self.shared_parameters, self.digest = shared, _digest_samples(shared)
         spare = _MAX_SPECULATIVE_COPY_BYTES
         for bound in sorted(candidates, key=lambda b: b.own.nbytes):
             if bound in duplicates or getattr(places[bound].owner, "max_norm", None) is not None:
@@ -118,10 +117,12 @@ class FrozenTensors:
             raise UnsupportedError(_explain_change(bound, index))
         if is_personal:
             self.personal.add(bound.name)
-        else:
+        elif self.warns_of_changes:
             self._warn_once(
                 "frozen_tensor_changed",
-                f"{bound.name} is frozen, but has changed. {self.change_advice}",
+                f"{bound.name} is frozen, but has changed. It is neither synchronised nor saved, "
+                "so evaluations and a Trainer's rounds start from its initial values. To average "
+                "it, name it in `statistics`",
             )
         if initial is None:
             self._uncopied.append(bound)
