@@ -145,6 +145,20 @@ def test_an_edited_learning_rate_is_not_replaced_silently(folder, rate, warns):
     assert ("keep has restored the old one" in take_warnings()) == warns
 
 
+@pytest.mark.parametrize("has_checkpoint", [False, True])
+def test_an_edited_setting_applies_unless_training_has_changed_it(folder, has_checkpoint):
+    first, second = Script(), Script()
+    first.optimizer.param_groups[0]["lr"] = 0.01  # as by a step schedule of the script's own
+    second.optimizer.param_groups[0].update(lr=0.5, weight_decay=0.25, nesterov=True)
+    if has_checkpoint:
+        second.optimizer.state[second.model.bias]["momentum_buffer"] = torch.tensor([5.0])
+    second.kept.replace([second.optimizer], None)
+    assert second.begin(first.train(1)) == 1
+    group = second.optimizer.param_groups[0]
+    assert (group["lr"], group["nesterov"]) == (0.01, False)
+    assert group["weight_decay"] == (0 if has_checkpoint else 0.25)
+
+
 def test_old_states_are_removed_unless_a_checkpoint_has_them(folder):
     script, states = Script(), [b""]
     for round in range(1, 12):

@@ -23,6 +23,7 @@ import torch
 from weir._protocol import state_codec
 from weir._protocol.checks import check
 from weir._protocol.notices import UnsupportedError, warn
+from weir._round.edited_settings import EditedSettings
 from weir._round.large_state import LargeState
 from weir._torch.binding import Module
 from weir._torch.parallel import is_sharded, to_local
@@ -88,6 +89,7 @@ class Kept:
             self._others = [_require_state(item) for item in keep]
         others = [x for x in self._others if not any(x is o for o in optimizers)]
         self.objects = optimizers + others
+        self._edits = EditedSettings(_list_optimizers(self.objects))
 
     def add(self, item: Any) -> None:
         """Keeps an object of this package too.
@@ -208,6 +210,7 @@ class Kept:
             "ranks": self._ranks.count,
             "types": [type(x).__name__ for x in objects],
             "states": _map_leaves([_read_state(x) for x in objects], _to_shard),
+            "initial_settings": self._edits.initial,
             "buffers": _map_leaves(self._module.unsynchronised_state(), _to_shard),
         }
         try:
@@ -269,6 +272,7 @@ class Kept:
             _find_shard(item).load_state_dict(saved)
             if _find_shard(item) is not item:  # it passes its own settings on at every step
                 item._sync_param_groups(item.optim.param_groups, item.param_groups)
+        self._edits.apply(content.get("initial_settings", []))
         for name, buffer in self._module.unsynchronised_state().items():
             if name in content["buffers"]:
                 buffer.copy_(content["buffers"][name])
@@ -441,10 +445,14 @@ def _find_shard(item: Any) -> Any:
     return item.optim if type(item).__name__ == "ZeroRedundancyOptimizer" else item
 
 
+def _list_optimizers(objects: list[Any]) -> list[Any]:
+    held = (o for x in objects for o in (x.optimizers if isinstance(x, LargeState) else [x]))
+    return [x for x in held if isinstance(x, torch.optim.Optimizer)]
+
+
 def _read_initial_rates(objects: list[Any]) -> list[float]:
     """Returns the rates that schedulers began with. Unlike `lr`, training does not change them."""
-    held = (o for x in objects for o in (x.optimizers if isinstance(x, LargeState) else [x]))
-    groups = (g for x in held if isinstance(x, torch.optim.Optimizer) for g in x.param_groups)
+    groups = (g for optimizer in _list_optimizers(objects) for g in optimizer.param_groups)
     return [float(g["initial_lr"]) for g in groups if g.get("initial_lr") is not None]
 
 
