@@ -50,6 +50,11 @@ def test_steps_after_the_run_are_undone(tmp_path, command, change):
     require_final_model(tmp_path, record)
 
 
+def test_a_run_without_a_final_model_leaves_no_file_that_passes_for_one(tmp_path):
+    _, said = train(tmp_path, status=1, kind="explodes")
+    assert "diverged" in said and not list(tmp_path.glob("site-*.pt"))
+
+
 @full
 @pytest.mark.parametrize("command", ["sim", "up"])
 def test_a_script_without_steps_is_named(tmp_path, command):

@@ -46,7 +46,7 @@ trained = [p for p in model.parameters() if p.requires_grad]
 outside = torch.ones(2, requires_grad=kind == "faulty")
 optimizer = {"master": MasterSGD, "faulty": HiddenSGD}.get(kind)
 if optimizer is None:
-    optimizer = torch.optim.SGD(trained, lr=0.02)
+    optimizer = torch.optim.SGD(trained, lr=1e30 if kind == "explodes" else 0.02)
 else:
     optimizer = optimizer(trained + [outside] * outside.requires_grad, {"lr": 0.02})
 x = torch.randn(8, 3, generator=torch.Generator().manual_seed(run.client)) + run.client

@@ -260,10 +260,11 @@ class Rounds:
             return
         if self._saved_files is not None:
             self._saved_files.stop()
-            if self._ending.slot is not None:
-                self._final_model = FinalModel(self._module, self._optimizers.total_steps)
-        if self._ending.slot is not None:  # the module holds the final model
-            self._optimizers.held_weights.begin_round()
+        if self._ending.slot is None:  # the remaining code would take its model for the result
+            raise SystemExit
+        if self._saved_files is not None:
+            self._final_model = FinalModel(self._module, self._optimizers.total_steps)
+        self._optimizers.held_weights.begin_round()
 
     def _begin_round(self, message: dict[str, Any], state: bytearray) -> None:
         self._work = message

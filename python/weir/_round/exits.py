@@ -88,6 +88,8 @@ class ExitHandler:
                 "tested is its own, not the global one: call run.finish() after the training loop",
             )
             self._rounds.finish_training()
+        except SystemExit:  # weir has interrupted the run meanwhile
+            pass
         except Exception as error:
             self._report_error(error, see_log=not status.is_success(), ended_early=has_ended_early)
             self._has_failed = True
