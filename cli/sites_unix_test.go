@@ -210,10 +210,12 @@ func TestASiteDecides_Long(t *testing.T) {
 	allow()
 	m.shows(run, "a refused the run (the trainer failed to start")
 	suite.WaitFor(t, "the site's log", func() bool { return strings.Contains(m.must("ada", "logs", run), "patient 17") })
-	m.rules("a", "{data: shared, env: {PATIENT: 17}, logs: none}")
-	run = submit()
-	if m.shows(run, "the site does not disclose the reason"); strings.Contains(m.must("ada", "logs", run), "patient") {
-		t.Error("its log has left the site")
+	for _, logs := range []string{", logs: none", ""} {
+		m.rules("a", "{data: shared, env: {PATIENT: 17}"+logs+"}")
+		run = submit()
+		if m.shows(run, "the site does not disclose the reason"); strings.Contains(m.must("ada", "logs", run), "patient") {
+			t.Error("its log has left the site")
+		}
 	}
 
 	for rules, want := range map[string]string{

@@ -56,6 +56,8 @@ type workerCmd struct {
 	Drain     time.Duration `default:"25s" placeholder:"TIME" help:"How long the first Ctrl-C or SIGTERM waits for rounds in progress (default: ${default})."`
 	Resume    bool          `help:"If the run in --dir has failed, wait for the nodes to resume it, and do not exit."`
 	Rules     string        `hidden:"" help:"File with the rules of a site, which weir join writes."`
+
+	SendErrors bool `env:"WEIR_SEND_ERRORS" help:"Send the nodes the text of the trainer's errors and warnings, which may quote data."`
 }
 
 func (workerCmd) Help() string {
@@ -97,6 +99,9 @@ func (c *workerCmd) Run(ctx context.Context, term console.Terminal) error {
 	}
 	if w.Rules, err = worker.ReadSitePolicy(c.Rules); err != nil {
 		return console.Usagef("--rules: %v", err)
+	}
+	if c.Rules == "" { // at a site, only site.yaml decides
+		w.Rules.OmitsText = !c.SendErrors
 	}
 	if w.Rules.Devices == nil { // a site's rules take precedence over --device
 		w.Rules.Devices = c.Devices

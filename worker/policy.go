@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -13,6 +14,7 @@ import (
 	"weir/internal/json"
 	"weir/problem"
 	"weir/protocol"
+	"weir/trainer"
 	"weir/vec"
 )
 
@@ -23,7 +25,12 @@ type SitePolicy struct {
 	Devices []string `json:"devices,omitempty"` // GPUs; overrides problem.devices
 	Samples int      `json:"samples,omitzero"`  // updates from fewer samples are not sent
 	Norm    float64  `json:"norm,omitzero"`     // updates with a larger norm are not sent; 0 is no limit
-	Silent  bool     `json:"silent,omitzero"`   // the text of trainer errors is not sent to the run
+	Silent  bool     `json:"silent,omitzero"`   // nothing that a trainer has chosen about its errors and warnings is sent
+
+	// OmitsText sends the kind of an error or a warning, but not its text, which may quote data.
+	OmitsText bool `json:"omits_text,omitzero"`
+	// BinSamples is the minimum of samples behind a bin of a classifier's counts, if Samples is 0.
+	BinSamples int `json:"bin_samples,omitzero"`
 
 	OtherData []string `json:"other_data,omitempty"` // the site's data folders after the first
 	Columns   []string `json:"columns,omitempty"`    // the only columns of the site's table that a run may use; empty for all
@@ -79,18 +86,26 @@ func checkEgressLimits[T vec.Float](r *SitePolicy, distinct int, delta []T) erro
 
 // describeFailure returns the text of a failure that the site discloses to the run.
 func (r *SitePolicy) describeFailure(f *problem.Failure) string {
-	if r.Silent && !errors.Is(f, errEgressLimitExceeded) {
-		return protocol.DiscloseFailure(f.What)
+	if !r.Silent && !r.OmitsText || errors.Is(f, errEgressLimitExceeded) {
+		return f.What
 	}
-	return f.What
+	if reason, isFixed := protocol.FindFixedReason(f.What); isFixed || r.Silent {
+		return cmp.Or(reason, protocol.UndisclosedFailure)
+	}
+	ofTrainer, isOfTrainer := errors.AsType[*trainer.Error](f)
+	if !isOfTrainer { // the worker's own words
+		return f.What
+	}
+	return cmp.Or(ofTrainer.Outline(), "the trainer failed") + "; the full text is in its worker's log"
 }
 
 // discloseCounts returns the part of a classifier's counts, which may be nil, that the site lets leave.
 func (r *SitePolicy) discloseCounts(c *classify.Counts) *classify.Counts {
-	if r.Samples <= 1 {
+	minSamples := cmp.Or(r.Samples, r.BinSamples)
+	if minSamples <= 1 {
 		return c
 	}
-	return c.Disclose(r.Samples)
+	return c.Disclose(minSamples)
 }
 
 // errBufferChanged withholds an update with record-level privacy whose buffers, which get no noise, have changed.

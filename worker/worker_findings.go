@@ -67,7 +67,13 @@ func newFindingSender(cfg *Config) findingSender {
 
 func (s *findingSender) listDisclosed() (disclosed []finding.Finding, revision uint64) {
 	all, revision := s.cfg.watch.findings.List()
-	return diagnose.Disclose(&s.cfg.Run, s.cfg.Rules.Silent, all), revision
+	disclosed = diagnose.Disclose(&s.cfg.Run, s.cfg.Rules.Silent, all)
+	if s.cfg.Rules.OmitsText {
+		for i, f := range disclosed {
+			disclosed[i] = f.Redact()
+		}
+	}
+	return disclosed, revision
 }
 
 // hasNews reports whether the findings have changed since the last heartbeat.
@@ -128,7 +134,7 @@ func (s *findingSender) readPhases() []phase.Status {
 	}
 	phases := slices.Clone((*stored)[:min(len(*stored), maxHeartbeatScripts)])
 	for i := range phases {
-		if s.cfg.Run.Privacy.Enabled() || i > 0 && phases[i].Reason == (*stored)[i-1].Reason {
+		if s.cfg.Rules.OmitsText || s.cfg.Run.Privacy.Enabled() || i > 0 && phases[i].Reason == (*stored)[i-1].Reason {
 			phases[i].Reason = ""
 		}
 	}

@@ -112,7 +112,7 @@ func (c *Cluster) Run(ctx context.Context, o Observer) error {
 	}
 	for i, w := range c.Layout.Workers {
 		dir := filepath.Join(c.Dir, "workers", w.ID)
-		args := append([]string{"worker", "--id", w.ID, "--dir", dir, "--drain", "0s"}, shared...)
+		args := append([]string{"worker", "--id", w.ID, "--dir", dir, "--drain", "0s", "--send-errors"}, shared...)
 		if e := c.Config.LocalEmulation(); e.Speeds || e.Links {
 			args = append(args, "--emulate", fmt.Sprint("--real-speed=", !e.Speeds))
 		}

@@ -292,6 +292,9 @@ func validateAssignment(assignment service.SiteAssignment, r *service.Run, clien
 
 func (a *agent) buildWorkerJob(v *service.View, r *service.Run, o *siteRunState, dir string) keeper.Job {
 	rules := a.site.workerPolicy(o.Place - 1)
+	if rules.OmitsText && r.Build != "" && r.Build != a.supervisor.Builds[0] { // an earlier build may know only Silent
+		rules.Silent = true
+	}
 	rules.Budget = a.workerBudget(o)
 	rules.Group = a.site.workerGroup(r)
 	policy, _ := json.MarshalIndent(rules) //nolint:errcheck // plain values always encode

@@ -23,3 +23,12 @@ func TestOnlyWarningsAndErrorsOfAWorkerLeave(t *testing.T) {
 		t.Errorf("logs: all sends\n%s", got)
 	}
 }
+
+func TestANewSiteSendsNoTextAndNoNarrowBins(t *testing.T) {
+	for text, omitsText := range map[string]bool{defaultSiteYAML: true, "runs: 1": true, "logs: errors": false, "logs: all": false} {
+		s, err := parseSiteConfig("site", []byte(text))
+		if p := s.workerPolicy(0); err != nil || p.OmitsText != omitsText || p.BinSamples != 10 || p.Samples != 0 {
+			t.Errorf("%.20q gives %+v: %v", text, p, err)
+		}
+	}
+}

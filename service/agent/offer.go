@@ -93,7 +93,7 @@ func (a *agent) decideRunStatus(ctx context.Context, v *service.View, r *service
 		return refuse(errors.New("this site runs only programs that it has already approved"))
 	case pending:
 		return service.Answer{Say: service.StatusReviewing}
-	case o.workerErr != nil && a.logLevel(o) == "none":
+	case o.workerErr != nil && !allowsText(a.logLevel(o)):
 		return refuse(errors.New(discloseWorkerError(o.workerErr, "its worker failed; the site does not disclose the reason")))
 	case o.workerErr != nil:
 		return refuse(o.workerErr)
@@ -101,7 +101,7 @@ func (a *agent) decideRunStatus(ctx context.Context, v *service.View, r *service
 		return service.Answer{Say: service.StatusPaused}
 	case o.isDiskFull || supervise.IsDiskFull(o.restartCause):
 		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: service.DiskFullReason}
-	case o.restartCause != nil && a.logLevel(o) == "none":
+	case o.restartCause != nil && !allowsText(a.logLevel(o)):
 		why := discloseWorkerError(o.restartCause, "the site does not disclose the reason")
 		return service.Answer{Say: service.StatusReady, Key: o.workerKey, Why: why}
 	case o.restartCause != nil:

@@ -14,6 +14,7 @@ import (
 
 	"weir/config"
 	"weir/internal/atomicfile"
+	"weir/problem/learn/dataset"
 	"weir/worker"
 )
 
@@ -32,7 +33,7 @@ type SiteConfig struct {
 	Wrap     []string       `yaml:"wrap" example:"[weir-jail, /srv/data, --]"`
 	Leaves   EgressLimits   `yaml:"leaves"`
 	Limits   ResourceLimits `yaml:"limits"`
-	Logs     string         `yaml:"logs" options:"none,errors,all"`
+	Logs     string         `yaml:"logs" options:"none,types,errors,all"`
 	Group    []string       `yaml:"group" example:"[bern:KEY, oslo:KEY, porto:KEY]"`
 }
 
@@ -71,7 +72,7 @@ leaves: {samples: 0, norm: 0}   # egress limits: minimum samples and maximum nor
 # For tables, leaves: {columns: [age, diagnosis], person: patient_id} lists the usable columns, and makes samples count people.
 # A privacy budget across runs is leaves: {epsilon: 8, delta: 1e-5}. Then run weir allow --budget.
 limits: {processes: 0, devices: any, time: 0s}   # per run: trainer processes, GPUs (any | listed) and run time; 0 is no limit
-logs: errors        # which logs submitters may read: none | errors | all
+logs: types         # what submitters may read: none | types (of errors, without their text) | errors (may quote data) | all
 # Secure aggregation is group: [bern:KEY, oslo:KEY, porto:KEY], the same at each of these sites.
 `
 
@@ -88,7 +89,7 @@ var submitterPattern = regexp.MustCompile(`^[\w-]+:[0-9a-f]{32}$`)
 
 // parseSiteConfig parses and validates the text of the site.yaml in dir.
 func parseSiteConfig(dir string, text []byte) (SiteConfig, error) {
-	s := SiteConfig{Programs: "ask", Data: "own", Runs: 1, Logs: "errors", Limits: ResourceLimits{Devices: "any"}}
+	s := SiteConfig{Programs: "ask", Data: "own", Runs: 1, Logs: "types", Limits: ResourceLimits{Devices: "any"}}
 	s.Leaves.Delta = defaultBudgetDelta
 	places, err := config.Decode(filepath.Join(dir, SiteFile), text, &s)
 	if err != nil {
@@ -135,6 +136,9 @@ func (s *SiteConfig) isTrusted(key string) bool {
 	return slices.ContainsFunc(s.From, func(who string) bool { return strings.HasSuffix(who, ":"+key) })
 }
 
+// allowsText reports whether a value of logs lets the text of errors leave the site.
+func allowsText(logs string) bool { return logs == "errors" || logs == "all" }
+
 // capacityWeight returns the site's weight when clients are divided: its GPUs, or else its cores.
 func (s *SiteConfig) capacityWeight() int {
 	if len(s.Devices) > 0 {
@@ -146,6 +150,10 @@ func (s *SiteConfig) capacityWeight() int {
 // workerPolicy returns the settings for the worker in one of the site's run slots, counted from 0.
 func (s *SiteConfig) workerPolicy(slot int) worker.SitePolicy {
 	r := worker.SitePolicy{Wrap: s.Wrap, Samples: s.Leaves.Samples, Norm: s.Leaves.Norm, Silent: s.Logs == "none"}
+	r.OmitsText = !allowsText(s.Logs)
+	if s.Data == "own" {
+		r.BinSamples = dataset.MinDisclosedRows
+	}
 	r.OtherData, r.Columns, r.Person = s.Datasets[1:], s.Leaves.Columns, s.Leaves.Person
 	if n, slot := len(s.Devices), slot%s.Runs; n > 0 {
 		r.Devices = s.Devices[slot*n/s.Runs : (slot+1)*n/s.Runs]

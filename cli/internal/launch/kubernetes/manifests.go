@@ -280,6 +280,7 @@ func (m *manifests) addWorker(w config.Worker, cluster string) {
 		"--data=" + launch.PodData, "--drain=50s", "--job",
 	}
 	p := m.newPod("worker", append(launch.AddResumeFlag(m.Launch, args...), m.Needs.BuildWorkerFlags(nil)...)...)
+	p.addEnv(object{"name": "WEIR_SEND_ERRORS", "value": "true"}) // the image may be of a release without that flag
 	p.prepareForTraining()
 	if m.Trainer != "" {
 		p.limitCores()

@@ -107,7 +107,7 @@ func (j Job) RunTask(ctx context.Context, t Task) error {
 		})
 	}
 	id, devices := j.Plan.Workers[t.Rank].ID, strings.FieldsFunc(os.Getenv("CUDA_VISIBLE_DEVICES"), func(r rune) bool { return r == ',' })
-	args := append(launch.AddResumeFlag(j.Launch, "worker", "--job", "--drain="+slurmDrainTimeout.String()),
+	args := append(launch.AddResumeFlag(j.Launch, "worker", "--job", "--send-errors", "--drain="+slurmDrainTimeout.String()),
 		j.Needs.BuildWorkerFlags(devices)...)
 	reachCtx, cancel := context.WithCancel(ctx)
 	processes.Go(func() {

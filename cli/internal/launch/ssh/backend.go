@@ -59,6 +59,7 @@ func (l layout) listHostProcesses() (all []Process) {
 	for _, id := range l.Plan.Nodes {
 		all = append(all, Process{nodeRole, id, l.locateNode(id).Destination, slices.Clip(flags)})
 	}
+	flags = append(flags, "--send-errors") // all machines of a launch have one owner
 	if l.DrainSeconds > 0 {
 		flags = append(flags, fmt.Sprintf("--drain=%ds", l.DrainSeconds))
 	}
