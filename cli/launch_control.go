@@ -214,10 +214,13 @@ func (c *launchFetchCmd) fetchResultsLocked(
 		case isMissing && launch.IsSameFile(out, l.ReadResults().Dir) && hasFetchedAll(l):
 			fmt.Fprintf(term.Err, "weir: a machine does not answer, but %s has all results already\n", out)
 			return out, os.RemoveAll(incoming)
+		case errors.Is(err, launch.ErrNotStored):
+			err = fmt.Errorf("%w\nthe cluster still has all results: mend that, or choose another --out, and run %s", err, l.FormatCommand("fetch"))
 		case errors.Is(err, launch.ErrIncomplete):
 			err = fmt.Errorf("%w\nthe cluster still has all results: repeat this command", err)
 		case isMissing && runfolder.PathExists(incoming, launch.OutputFolder):
 			fmt.Fprintln(term.Err, "weir: a machine does not answer, so its logs are missing; the results come from the others")
+			fmt.Fprintln(term.Err, err)
 			lacking, err = err, nil
 		case isMissing:
 			fmt.Fprintf(term.Err, "weir: warning: some results are missing; repeat this command when their machines answer, "+

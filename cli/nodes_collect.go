@@ -205,6 +205,13 @@ func (c *nodesCollectCmd) moveIn(incoming string) error {
 	if err := atomicfile.WriteBytes(filepath.Join(c.Dir, collectedListFile), []byte(list)); err != nil {
 		return err
 	}
+	for _, name := range launch.OutputFolders { // a script's folders keep their times, and may be empty
+		if runfolder.PathExists(incoming, name) {
+			if err := launch.MoveTree(filepath.Join(incoming, name), filepath.Join(c.Dir, name)); err != nil {
+				return err
+			}
+		}
+	}
 	return mergeInto(incoming, c.Dir)
 }
 

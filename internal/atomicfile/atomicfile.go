@@ -99,7 +99,8 @@ func replaceFile(path string, write func(io.Writer) error, sync func(*os.File) e
 // replaceFileWith has fill write a temporary file, and renames that file to path.
 func replaceFileWith(path string, fill func(*os.File) error) error {
 	// os.CreateTemp would use the mode 0600, but the umask should decide who may read the file.
-	name := fmt.Sprintf(".%s.%016x%s", filepath.Base(path), rand.Uint64(), tempSuffix)
+	// The name lacks the file's own, which may already be as long as the file system allows.
+	name := fmt.Sprintf(".%016x%s", rand.Uint64(), tempSuffix)
 	f, err := os.OpenFile(filepath.Join(filepath.Dir(path), name), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
 		return err

@@ -93,10 +93,10 @@ type MissingResults struct{ error }
 
 func (m *MissingResults) Unwrap() error { return m.error }
 
-// WrapMissing makes a *MissingResults of an error that is not nil.
+// WrapMissing makes a *MissingResults of an error that is not nil, unless its cause lies on this machine.
 func WrapMissing(err error) error {
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(err, ErrNotStored) {
+		return err
 	}
 	return &MissingResults{err}
 }

@@ -28,6 +28,9 @@ const (
 // trainersFolder has the logs and the own folders of a worker's scripts.
 const trainersFolder = "trainers"
 
+// trainersAlias is the name in a transfer of a script's own file that is called like trainersFolder.
+const trainersAlias = "trainers.weir-alias"
+
 // ownNamePatterns match what weir itself puts into a launch's folder and into its project, beside the indexed files.
 var ownNamePatterns = map[string]*regexp.Regexp{
 	grandparentSuffix: regexp.MustCompile(`^(project|state|keys|alone|nohup\.out|(weir|site-packages|cluster\.yaml|keys\.tar)(\.new)?|` +
@@ -69,7 +72,7 @@ func listWrittenTrees(launchDir, worker string, clients []int) (trees []writtenT
 	)
 }
 
-// visitWritten calls visit for each file and link that the script has made or changed.
+// visitWritten calls visit for each file and link that the script has made or changed, and for each empty folder.
 func (t writtenTree) visitWritten(index projectIndex, visit func(name string, info fs.FileInfo) error) error {
 	return filepath.WalkDir(t.dir, func(file string, entry fs.DirEntry, err error) error {
 		var info fs.FileInfo
@@ -89,11 +92,16 @@ func (t writtenTree) visitWritten(index projectIndex, visit func(name string, in
 			return nil
 		case t.indexed != "" && index[path.Join(t.indexed, name)].Stamp == stampFile(info):
 			return nil
-		case info.Mode().IsRegular() || info.Mode()&fs.ModeSymlink != 0:
+		case info.Mode().IsRegular() || info.Mode()&fs.ModeSymlink != 0 || info.IsDir() && isEmptyFolder(file):
 			return visit(name, info)
 		}
 		return nil
 	})
+}
+
+func isEmptyFolder(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	return err == nil && len(entries) == 0
 }
 
 // WriteScriptFiles archives what a worker's scripts have written, with the own folders of the given clients.
@@ -107,9 +115,17 @@ func WriteScriptFiles(w io.Writer, launchDir, worker string, clients []int) erro
 	for _, t := range trees {
 		err = errors.Join(err, t.visitWritten(index, func(name string, info fs.FileInfo) (err error) {
 			file, fetched := filepath.Join(t.dir, name), path.Join(t.fetched, name)
-			if !info.Mode().IsRegular() {
-				links.Symbolic[fetched], err = readDeliveredLink(trees, file, path.Join(t.delivered, name))
-			} else if !links.addIfKnown(fetched, info) {
+			if name == trainersFolder && t.indexed == bundle.FilesFolder {
+				fetched = path.Join(t.fetched, trainersAlias)
+			}
+			for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) { // a checkpoint may be a folder, and be chosen by its time
+				files[path.Join(t.fetched, dir)] = filepath.Join(t.dir, dir)
+			}
+			if info.Mode()&fs.ModeSymlink != 0 {
+				var target string
+				target, err = readDeliveredLink(trees, file, path.Join(t.delivered, name))
+				links.addSymbolic(fetched, target)
+			} else if info.IsDir() || !links.addIfKnown(fetched, info) {
 				files[fetched] = file
 			}
 			return err
@@ -148,7 +164,9 @@ func ListWrittenFiles(projectDir string) (map[string]int64, error) {
 	sizes := map[string]int64{}
 	tree := writtenTree{dir: filepath.Join(projectDir, bundle.FilesFolder), indexed: bundle.FilesFolder}
 	return sizes, tree.visitWritten(readIndex(projectDir), func(name string, info fs.FileInfo) error {
-		sizes[name] = info.Size()
+		if !info.IsDir() {
+			sizes[name] = info.Size()
+		}
 		return nil
 	})
 }

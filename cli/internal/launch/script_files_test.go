@@ -2,14 +2,18 @@ package launch
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"weir/cli/internal/delivery"
 )
@@ -125,6 +129,81 @@ func TestASecondFetchKeepsTheBetterDelivery(t *testing.T) {
 		if names := slices.Sorted(maps.Keys(got)); err != nil || chosen.Worker != "good" ||
 			!slices.Equal(names, []string{delivery.File, "files/bad/bad", "output/good"}) {
 			t.Errorf("after %s: %s is delivered, with %q (%v)", order[0].Worker, chosen.Worker, names, err)
+		}
+	}
+}
+
+// deliver brings what a script has written on a machine into the output of a new run folder.
+func deliver(t *testing.T, machine string) (output string) {
+	t.Helper()
+	run := t.TempDir()
+	err := FetchArchive(func(w io.Writer) error { return WriteScriptFiles(w, machine, "worker-0", nil) }, run)
+	if err = cmp.Or(err, MakeLinks(run), GatherOutput(run, delivery.Script{Worker: "worker-0"})); err != nil {
+		t.Fatal(err)
+	}
+	return filepath.Join(run, OutputFolder)
+}
+
+func TestDeliveredFilesKeepTheirTimesAndModes(t *testing.T) {
+	machine := t.TempDir()
+	dir := filepath.Join(machine, "project/files")
+	writeTree(t, dir, map[string]string{"private": "", "tool": "", "step-9/model": "", "step-9/latest": "-> model"})
+	modes := map[string]fs.FileMode{"private": 0o600, "tool": 0o750, "step-9": 0o700, "step-9/model": 0o444, "empty": 0o755}
+	written, err := time.Unix(1_700_000_000, 123_000_000), os.Mkdir(filepath.Join(dir, "empty"), 0o777)
+	for name, mode := range modes {
+		err = cmp.Or(err, os.Chmod(filepath.Join(dir, name), mode), os.Chtimes(filepath.Join(dir, name), written, written))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	output := deliver(t, machine)
+	for name, mode := range modes {
+		if info, err := os.Stat(filepath.Join(output, name)); err != nil {
+			t.Error(err)
+		} else if info.Mode().Perm() != mode || !info.ModTime().Equal(written) {
+			t.Errorf("%s has the mode %o and the time %v", name, info.Mode().Perm(), info.ModTime())
+		}
+	}
+}
+
+func TestFilesWithOddNamesAreDelivered(t *testing.T) {
+	machine, files := t.TempDir(), map[string]string{strings.Repeat("n", 255): "long", "trainers": "like weir's folder"}
+	if runtime.GOOS == "linux" { // other systems refuse such names
+		files["caf\xe9/model"], files["caf\xe9/best"] = "Latin-1", "-> model"
+	}
+	writeTree(t, filepath.Join(machine, "project/files"), files)
+	output := deliver(t, machine)
+	for name, want := range files {
+		if got, err := os.ReadFile(filepath.Join(output, name)); string(got) != strings.Replace(want, "-> model", "Latin-1", 1) {
+			t.Errorf("%q has %q: %v", name, got, err)
+		}
+	}
+}
+
+func TestALocalErrorIsNoMissingMachine(t *testing.T) {
+	dir := t.TempDir()
+	writeTree(t, dir, map[string]string{"taken": ""})
+	err := FetchArchive(func(w io.Writer) error { return newSender(w).finish(nil, false) }, filepath.Join(dir, "taken"))
+	if !errors.Is(err, ErrNotStored) || errors.As(WrapMissing(err), new(*MissingResults)) {
+		t.Errorf("a folder that cannot be made gives %v", err)
+	}
+	if err := FetchArchive(CopyFile(filepath.Join(dir, "absent")), dir); err == nil || errors.Is(err, ErrNotStored) {
+		t.Errorf("a sender's error gives %v", err)
+	}
+}
+
+func TestOnlyAWholeDeliveryRemovesEarlierCopies(t *testing.T) {
+	earlier := map[string]string{
+		"files/worker-0/best.pt": "old", "files/worker-0/trainers/0.files/checkpoint": "old", "files/worker-1.parent/final.pt": "old",
+		"files/worker-0/trainers/0.log": "log",
+	}
+	for isWhole, want := range map[bool]int{false: len(earlier), true: 1} {
+		incoming, dir, script := t.TempDir(), t.TempDir(), delivery.Script{Worker: "worker-0"}
+		script.HasExited, script.IsComplete = true, isWhole
+		writeTree(t, dir, earlier)
+		err := cmp.Or(script.Write(incoming), SettleOutput(incoming, dir))
+		if got := readTree(dir, savedFilesFolder); err != nil || len(got) != want || got["files/worker-0/trainers/0.log"] != "log" {
+			t.Errorf("whole %t: %q are left: %v", isWhole, got, err)
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"time"
+	"unicode/utf8"
 
 	"weir/internal/atomicfile"
 	"weir/internal/json"
@@ -26,6 +28,8 @@ const (
 type linkList struct {
 	Symbolic map[string]string // their targets
 	Hard     map[string]string // the names under which their content travels
+	// RawSymbolic has the names and targets that are not UTF-8, which a string of JSON would change.
+	RawSymbolic [][2][]byte `json:",omitempty"`
 
 	sent map[string][]sentFile // by stampFile
 }
@@ -39,9 +43,17 @@ func newLinkList() *linkList {
 	return &linkList{Symbolic: map[string]string{}, Hard: map[string]string{}, sent: map[string][]sentFile{}}
 }
 
+func (l *linkList) addSymbolic(name, target string) {
+	if utf8.ValidString(name) && utf8.ValidString(target) {
+		l.Symbolic[name] = target
+	} else {
+		l.RawSymbolic = append(l.RawSymbolic, [2][]byte{[]byte(name), []byte(target)})
+	}
+}
+
 // addIfKnown lists a file as a hard link if an earlier call has had another of its names.
 func (l *linkList) addIfKnown(name string, info fs.FileInfo) bool {
-	if info.Size() < minSharedFileBytes {
+	if info.Size() < minSharedFileBytes || !utf8.ValidString(name) {
 		return false
 	}
 	stamp := stampFile(info)
@@ -73,32 +85,44 @@ func MakeLinks(dir string) (err error) {
 			listErr = json.Unmarshal(text, &l)
 		}
 		for _, link := range ListSortedKeys(l.Hard) {
-			listErr = errors.Join(listErr, makeHardLink(dir, link, l.Hard[link]))
+			listErr = errors.Join(listErr, makeLink(dir, link, func(file string) error { return makeHardLink(dir, file, l.Hard[link]) }))
 		}
 		for _, link := range ListSortedKeys(l.Symbolic) {
-			file, linkErr := locateLink(dir, link)
-			if linkErr == nil {
-				linkErr = os.Symlink(l.Symbolic[link], file)
-			}
-			listErr = errors.Join(listErr, linkErr)
+			listErr = errors.Join(listErr, makeLink(dir, link, func(file string) error { return os.Symlink(l.Symbolic[link], file) }))
+		}
+		for _, raw := range l.RawSymbolic {
+			listErr = errors.Join(listErr, makeLink(dir, string(raw[0]), func(file string) error { return os.Symlink(string(raw[1]), file) }))
 		}
 		err = errors.Join(err, listErr, os.Remove(filepath.Join(dir, name)))
 	}
 	return err
 }
 
-func makeHardLink(dir, name, first string) error {
-	to, err := locateLink(dir, name)
-	from, firstErr := locateLink(dir, first)
-	if err = errors.Join(err, firstErr); err != nil {
+// makeLink calls create with the path of a link. The link's folder keeps its time.
+func makeLink(dir, name string, create func(file string) error) error {
+	file, err := locateLink(dir, name)
+	if err != nil {
 		return err
 	}
-	if info, err := os.Lstat(from); err != nil || !info.Mode().IsRegular() {
+	if folder, err := os.Stat(filepath.Dir(file)); err == nil {
+		defer os.Chtimes(filepath.Dir(file), time.Time{}, folder.ModTime()) //nolint:errcheck // as in copyAttributes
+	}
+	return create(file)
+}
+
+func makeHardLink(dir, to, first string) error {
+	from, err := locateLink(dir, first)
+	if err != nil {
+		return err
+	}
+	info, err := os.Lstat(from)
+	if err != nil || !info.Mode().IsRegular() {
 		return fmt.Errorf("%w: %q has not arrived", ErrIncomplete, first)
 	}
 	if os.Link(from, to) == nil {
 		return nil
 	}
+	defer copyAttributes(info, to)
 	return atomicfile.Write(to, CopyFile(from)) // the file system has no hard links
 }
 

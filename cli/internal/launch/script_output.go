@@ -36,6 +36,9 @@ func GatherOutput(dir string, s delivery.Script) error {
 		mergeFolder(from, to, func(name string) bool { return name == trainersFolder }),
 		mergeFolder(trainers, filepath.Join(to, trainersFolder), trainer.IsOwnEntry), // a script may have a folder of that name too
 	)
+	if _, missing := os.Lstat(filepath.Join(to, trainersAlias)); missing == nil {
+		err = errors.Join(err, os.Rename(filepath.Join(to, trainersAlias), filepath.Join(to, trainersFolder)))
+	}
 	entries, _ := os.ReadDir(own) // a script's own loop writes nothing there
 	for _, e := range entries {
 		if _, missing := os.Lstat(filepath.Join(to, e.Name())); missing != nil && e.Name() != trainer.ScriptResultFile {
@@ -77,11 +80,16 @@ func mergeFolder(from, to string, stays func(name string) bool) error {
 }
 
 // SettleOutput prepares a run's folder for what another fetch has brought into incoming. The better of two deliveries
-// is the result. The files of two scripts are never mixed, and those of neither are dropped.
+// is the result. The files of two scripts are never mixed, and only a whole delivery drops earlier copies.
 func SettleOutput(incoming, dir string) (err error) {
 	next, isDecided := delivery.Read(incoming)
 	earlier, wasDecided := delivery.Read(dir)
 	_, isGone := os.Stat(filepath.Join(dir, OutputFolder))
+	if next.IsWhole() {
+		if err := removeEarlierCopies(dir); err != nil {
+			return err
+		}
+	}
 	switch {
 	case !wasDecided || isGone != nil:
 	case !isDecided || delivery.Compare(earlier, next) < 0:
@@ -92,6 +100,26 @@ func SettleOutput(incoming, dir string) (err error) {
 	for _, name := range append(slices.Clone(OutputFolders), savedFilesFolder) {
 		err = errors.Join(err, removeReplacedLinks(filepath.Join(incoming, name), filepath.Join(dir, name)))
 	}
+	return err
+}
+
+// removeEarlierCopies removes what fetches before the end of the run have brought of the scripts' files, since a
+// reader could take those older checkpoints for the result. The scripts' logs stay.
+func removeEarlierCopies(dir string) (err error) {
+	root := filepath.Join(dir, savedFilesFolder)
+	_ = walkFolder(root, func(name string, entry fs.DirEntry, missing error) error { // a first fetch has no such folder
+		parts := strings.Split(name, "/") // the worker, trainersFolder, an entry of a trainer
+		switch {
+		case missing != nil || len(parts) == 1 || len(parts) == 2 && parts[1] == trainersFolder:
+			return nil
+		case len(parts) == 2 || !trainer.IsOwnEntry(parts[2]) || strings.HasSuffix(name, trainer.OwnFolderSuffix):
+			err = errors.Join(err, os.RemoveAll(filepath.Join(root, name)))
+		}
+		if entry.IsDir() {
+			return fs.SkipDir
+		}
+		return nil
+	})
 	return err
 }
 
@@ -113,7 +141,7 @@ func setOutputAside(dir string, s delivery.Script) error {
 // removeReplacedLinks removes each symbolic link below dir in whose place incoming has a folder, since its
 // files would be moved through the link.
 func removeReplacedLinks(incoming, dir string) error {
-	return fs.WalkDir(os.DirFS(incoming), ".", func(name string, entry fs.DirEntry, err error) error {
+	return walkFolder(incoming, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || name == "." || !entry.IsDir() {
 			return nil //nolint:nilerr // a folder that has not arrived replaces nothing
 		}
@@ -128,7 +156,8 @@ func removeReplacedLinks(incoming, dir string) error {
 func ListDeliveredFiles(dir string, s delivery.Script) map[string]int64 {
 	sizes := map[string]int64{}
 	_ = writtenTree{dir: filepath.Join(dir, OutputFolder)}.visitWritten(nil, func(name string, info fs.FileInfo) error { // it has arrived
-		if !slices.ContainsFunc(s.AddedOutput, func(added string) bool { return name == added || strings.HasPrefix(name, added+"/") }) {
+		isAdded := slices.ContainsFunc(s.AddedOutput, func(added string) bool { return name == added || strings.HasPrefix(name, added+"/") })
+		if !isAdded && !info.IsDir() {
 			sizes[name] = info.Size()
 		}
 		return nil

@@ -10,9 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
-
-	"weir/internal/atomicfile"
+	"strings"
 )
 
 // Results and clients travel as a tar archive, followed by one line in which the sender lists what it has
@@ -26,6 +24,9 @@ const (
 
 // ErrIncomplete is the error of a transfer of which other bytes have arrived than were sent.
 var ErrIncomplete = errors.New("the transfer is incomplete")
+
+// ErrNotStored is the error of a transfer that this machine could not write to its own disk.
+var ErrNotStored = errors.New("this machine cannot store the files")
 
 // sender writes one transfer.
 type sender struct {
@@ -53,7 +54,8 @@ func (s *sender) addBytes(name string, content []byte) error {
 // that a running process has removed meanwhile.
 func (s *sender) finish(files map[string]string, mayVanish bool) error {
 	for _, name := range ListSortedKeys(files) {
-		if err := addFile(s.archive, name, files[name]); err == nil {
+		isOfTrainer := strings.HasPrefix(name, savedFilesFolder+"/") || strings.HasPrefix(name, trainersFolder+"/")
+		if err := addFile(s.archive, name, files[name], isOfTrainer); err == nil {
 			s.entries++
 		} else if !mayVanish || !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -105,6 +107,27 @@ func readArchive(r io.Reader, visit func(*tar.Header, io.Reader) error) error {
 
 // ExtractArchive extracts the folders and regular files of a transfer into dir. No file changes unless all have arrived.
 func ExtractArchive(r io.Reader, dir string) error {
+	source := &watchedReader{source: r}
+	err := extractThroughStaging(source, dir)
+	if !source.hasFailed && (errors.As(err, new(*fs.PathError)) || errors.As(err, new(*os.LinkError))) {
+		return fmt.Errorf("%w: %w", ErrNotStored, err)
+	}
+	return err
+}
+
+// watchedReader tells the errors of a sender from those of its receiver.
+type watchedReader struct {
+	source    io.Reader
+	hasFailed bool
+}
+
+func (r *watchedReader) Read(p []byte) (int, error) {
+	n, err := r.source.Read(p)
+	r.hasFailed = r.hasFailed || err != nil && !errors.Is(err, io.EOF)
+	return n, err
+}
+
+func extractThroughStaging(r io.Reader, dir string) error {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
@@ -116,24 +139,7 @@ func ExtractArchive(r io.Reader, dir string) error {
 	if err := extractEntries(r, staging, false); err != nil {
 		return err
 	}
-	var folders []string
-	err = fs.WalkDir(os.DirFS(staging), ".", func(name string, entry fs.DirEntry, err error) error {
-		to := filepath.Join(dir, name)
-		switch {
-		case err != nil:
-			return err
-		case entry.IsDir():
-			folders = append(folders, to)
-			return os.MkdirAll(to, 0o777)
-		}
-		return os.Rename(filepath.Join(staging, name), to)
-	})
-	for _, folder := range folders {
-		if err == nil {
-			err = atomicfile.SyncDir(folder)
-		}
-	}
-	return err
+	return moveEntries(staging, dir)
 }
 
 // FetchArchive extracts into dir the transfer that send writes.

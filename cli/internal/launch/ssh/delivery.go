@@ -41,13 +41,16 @@ func (f scriptFetch) fetchAll(ctx context.Context, stage launch.Stage) error {
 		missing = errors.Join(missing, f.fetchModels(ctx, summaries))
 	}
 	arrived, filesErr := f.fetchFiles(ctx, scripts)
+	if missing = errors.Join(missing, filesErr); errors.Is(missing, launch.ErrNotStored) { // no other script may take the best one's place
+		return missing
+	}
 	err := errors.Join(launch.MakeLinks(f.dir), f.fetchPhases(ctx))
 	if best := delivery.Choose(arrived); err == nil && (hasResult || best.IsWhole()) {
 		if err = os.MkdirAll(f.dir, 0o777); err == nil {
 			err = launch.GatherOutput(f.dir, best)
 		}
 	}
-	return cmp.Or(err, launch.WrapMissing(errors.Join(missing, filesErr)))
+	return cmp.Or(err, launch.WrapMissing(missing))
 }
 
 func (f scriptFetch) chooseResultFlags(p Process) string {
@@ -64,7 +67,7 @@ func (f scriptFetch) listWorkers() []Process { return selectRole(f.listHostProce
 
 // excuseLoss drops the error of a machine that was given up.
 func (f scriptFetch) excuseLoss(machine string, err error) error {
-	if slices.Contains(f.LostMachines, machine) {
+	if slices.Contains(f.LostMachines, machine) && !errors.Is(err, launch.ErrNotStored) {
 		return nil
 	}
 	return err
@@ -146,6 +149,9 @@ func (f scriptFetch) fetchFiles(ctx context.Context, scripts []delivery.Script) 
 		fetchErr := f.fetchWorkerFiles(ctx, Process{ID: s.Worker, Machine: s.Machine}, fmt.Sprint(" --client=", s.Client))
 		if fetchErr == nil {
 			return []delivery.Script{s}, nil
+		}
+		if errors.Is(fetchErr, launch.ErrNotStored) {
+			return nil, fetchErr
 		}
 		tried, err = append(tried, s.Worker), errors.Join(err, fetchErr)
 	}
