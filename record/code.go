@@ -39,6 +39,9 @@ type Revision struct {
 	Unloaded sourcecode.Digests `json:"unloaded,omitempty"`
 	// Presumed names the sources that count only because a program may have loaded them unseen, as in a child process.
 	Presumed []string `json:"presumed,omitempty"`
+	// Inputs has the other files that the programs have read, such as their settings. Seeds may read different files, so it
+	// is no part of Digest.
+	Inputs sourcecode.Digests `json:"inputs,omitempty"`
 	// Values is a digest of the variables that the functions of weir.simulate read. One of them may be
 	// the seed, so it is no part of Digest.
 	Values string `json:"values,omitempty"`

@@ -49,8 +49,27 @@ func identifyCodes(runs []loadedRun, configs []string) []string {
 				}
 			}
 		}
+		differing := listDifferingInputs(runs, members)
+		for _, i := range members {
+			for _, name := range differing {
+				codes[i] += runs[i].Code.Newest().Inputs[name]
+			}
+		}
 	}
 	return codes
+}
+
+// listDifferingInputs returns the sorted names of the files that some of the given runs have read with different contents.
+func listDifferingInputs(runs []loadedRun, members []int) []string {
+	digests, differs := map[string]string{}, map[string]bool{}
+	for _, i := range members {
+		for name, digest := range runs[i].Code.Newest().Inputs {
+			if digests[name] = cmp.Or(digests[name], digest); digests[name] != digest {
+				differs[name] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(differs))
 }
 
 // mergeCodesOfOneFolder merges the runs whose seeds have loaded different modules of one folder, such as the folds of
@@ -81,8 +100,8 @@ func canPool(runs []loadedRun, first, second []int) bool {
 
 // abbreviateCode returns a short name for a run's code, or "" if the code is unknown.
 func (l loadedRun) abbreviateCode() string {
-	if newest := l.Code.Newest(); len(l.Code.Revisions) > 1 || newest.Values != "" {
-		return fmt.Sprintf("%.4x", sha256.Sum256([]byte(l.Code.Identity()+newest.Values)))
+	if newest := l.Code.Newest(); len(l.Code.Revisions) > 1 || newest.Values != "" || len(newest.Inputs) > 0 {
+		return fmt.Sprintf("%.4x", sha256.Sum256([]byte(l.Code.Identity()+newest.Values+newest.Inputs.Sum())))
 	}
 	return fmt.Sprintf("%.8s", l.Code.Identity())
 }
@@ -108,6 +127,13 @@ func (c *Comparison) describeCodeDifferences(runs []loadedRun) (notes []string) 
 	names := slices.Sorted(maps.Keys(changed))
 	if len(names) > 0 {
 		notes = append(notes, "The rows differ in the code of "+words.ShortList(names)+".")
+	}
+	var firsts []int
+	for _, p := range c.Pools {
+		firsts = append(firsts, p.Runs[0])
+	}
+	if inputs := listDifferingInputs(runs, firsts); len(inputs) > 0 {
+		notes = append(notes, "The rows have read different contents of "+words.ShortList(inputs)+".")
 	}
 	if slices.ContainsFunc(runs, func(l loadedRun) bool { return l.Code.Newest().IsPresumed(names) }) {
 		notes = append(notes, "That code counts because the trainer may load it unseen: if it does not, set problem.loaded_code_only: true.")

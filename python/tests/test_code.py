@@ -149,6 +149,22 @@ def test_a_sweep_reuses_only_runs_of_the_present_code() -> None:
     assert "no record of their code" in sweep().stderr
 
 
+def test_a_sweep_repeats_a_run_whose_settings_file_has_changed() -> None:
+    sweep = functools.partial(call_weir, "sweep", "run.yaml", "--seeds=1", "--out=grid")
+    write_program(CELL.replace("RATE * x", "float(open('rate.txt').read()) * x"))
+    Path("rate.txt").write_text("0.5")
+    first = sweep()
+    Path("rate.txt").write_text("5")
+    edited = sweep()
+    assert "rate.txt has changed" in edited.stderr
+    assert edited.stdout != first.stdout
+    assert "different contents of rate.txt" in call_weir("report", "grid").stdout
+    Path("rate.txt").write_text("0.5")
+    restored = sweep()
+    assert "reused 1 of 1 run" in restored.stderr
+    assert restored.stdout == first.stdout
+
+
 @pytest.mark.parametrize("command", [["sim"], ["up", "--coordinators=1", "--workers=1"]])
 def test_the_code_is_what_a_program_has_loaded(command: list[str]) -> None:
     write_program(CELL)

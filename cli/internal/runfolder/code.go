@@ -57,6 +57,7 @@ func recordFirstCode(dir string, r record.Revision) error {
 // digests stays unknown.
 func recordResumedCode(dir string, r record.Revision, notify func(string)) error {
 	before, err := record.ReadCode(dir)
+	r.Inputs = before.Newest().Inputs
 	after := before.Continue(r)
 	if err != nil || len(before.Revisions) == 0 || reflect.DeepEqual(before, after) {
 		return err

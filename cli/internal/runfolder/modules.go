@@ -3,6 +3,7 @@ package runfolder
 import (
 	"maps"
 	"os"
+	"time"
 
 	"weir/config"
 	"weir/internal/sourcecode"
@@ -15,11 +16,13 @@ type ModuleList struct {
 	Path     string // empty if there is no list
 	programs sourcecode.Programs
 	caller   CallerCode
+	inputs   sourcecode.InputSearch
 }
 
 // NewModuleList returns the list for a run on this machine. The caller must remove it.
 func NewModuleList(cfg config.Config, caller CallerCode) ModuleList {
 	m := ModuleList{programs: listPrograms(cfg, caller), caller: caller}
+	m.inputs = sourcecode.InputSearch{Programs: m.programs, Began: time.Now(), IsPrivate: cfg.Privacy.Enabled()}
 	if len(m.programs) == 0 {
 		return m
 	}
@@ -52,9 +55,18 @@ func (m ModuleList) AmendCode(dir string, isResumed bool) error {
 		}
 	}
 	unloaded, presumed := m.programs.HashUnloaded(loaded), m.programs.ListPresumed(paths)
-	if maps.Equal(loaded, newest.Sources) && len(unloaded)+len(presumed) == 0 {
+	m.inputs.RunDir = dir
+	inputs := m.inputs.Hash(paths)
+	for name, digest := range newest.Inputs {
+		if inputs[name] != "" && inputs[name] != digest {
+			digest = sourcecode.EditedInput
+		}
+		inputs[name] = digest
+	}
+	if maps.Equal(loaded, newest.Sources) && len(unloaded)+len(presumed)+len(inputs) == 0 {
 		return nil
 	}
+	newest.Inputs = inputs
 	newest.Sources, newest.Unloaded, newest.Presumed, newest.Digest = loaded, unloaded, presumed, loaded.Sum()
 	return code.Write(dir)
 }

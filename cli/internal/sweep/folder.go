@@ -103,7 +103,12 @@ func (f *sweepFolder) findRun(cfg config.Config) (foundRun, error) {
 		if err != nil {
 			return found, err
 		}
-		switch sources := record.ListPrograms(cfg).HashAgain(code.Newest().Sources); {
+		programs := record.ListPrograms(cfg)
+		switch sources, inputs := programs.HashAgain(code.Newest().Sources), programs.ListChangedInputs(code.Newest().Inputs); {
+		case len(inputs) > 0:
+			if found.dir == "" {
+				found.changedFile, found.isPresumed = words.ShortList(inputs), false
+			}
 		case code.Identity() == sources.Sum():
 			return foundRun{dir: run}, nil
 		case found.dir != "":
