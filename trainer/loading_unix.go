@@ -40,14 +40,10 @@ func (p *pool) takeLoadingTurn() (release func()) {
 	return release
 }
 
-// openSharedFile opens the script for writing, since NFS locks nothing else. Without such a file it opens the folder.
+// openSharedFile opens a file for writing, since NFS locks nothing else. Without such a file it opens the folder.
 func (c *Config) openSharedFile() (*os.File, error) {
-	for _, word := range c.Command[1:] { // a program that is open for writing could not start
-		if filepath.Ext(word) == ".py" && filepath.IsLocal(word) {
-			if file, err := os.OpenFile(filepath.Join(c.Dir, word), os.O_RDWR, 0); err == nil {
-				return file, nil
-			}
-		}
+	if file, err := os.OpenFile(c.locateLockFile("loading"), os.O_RDWR|os.O_CREATE, 0o666); err == nil {
+		return file, nil
 	}
 	return os.Open(filepath.Join(c.Dir, "."))
 }

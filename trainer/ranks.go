@@ -33,6 +33,9 @@ func (p *pool) scriptEnvironment(number int) []string {
 		return nil
 	}
 	env := []string{fmt.Sprint("WEIR_MACHINE=", number)}
+	if p.run.Kind == "cluster" {
+		env = append(env, "WEIR_TURN_FILE="+p.config.locateLockFile("turn"))
+	}
 	if devices := p.config.Devices; len(devices) > 0 {
 		all := slices.Compact(slices.Sorted(strings.SplitSeq(strings.Join(devices, ","), ",")))
 		env = append(env, "WEIR_GPUS="+devices[p.config.positionOf(number)%len(devices)], fmt.Sprint("WEIR_MACHINE_GPUS=", len(all)))

@@ -33,7 +33,7 @@ const trainersAlias = "trainers.weir-alias"
 
 // ownNamePatterns match what weir itself puts into a launch's folder and into its project, beside the indexed files.
 var ownNamePatterns = map[string]*regexp.Regexp{
-	grandparentSuffix: regexp.MustCompile(`^(project|state|keys|alone|nohup\.out|(weir|site-packages|cluster\.yaml|keys\.tar)(\.new)?|` +
+	grandparentSuffix: regexp.MustCompile(`^(project|state|keys|alone|\.copies|nohup\.out|(weir|site-packages|cluster\.yaml|keys\.tar)(\.new)?|` +
 		`(node|worker)-\d+\.(pid|run|log|stopping))$`),
 	parentSuffix: regexp.MustCompile(`^(files|\.index\.json|\.unpacked|\.incoming)$`),
 }
@@ -85,7 +85,8 @@ func (t writtenTree) visitWritten(index projectIndex, visit func(name string, in
 			return nil
 		case err != nil || file == t.dir:
 			return err
-		case entry.Name() == "__pycache__" || t.ownNames != nil && t.ownNames.MatchString(name):
+		case entry.Name() == "__pycache__" || strings.HasPrefix(name, trainer.LockFilePrefix) ||
+			t.ownNames != nil && t.ownNames.MatchString(name):
 			if entry.IsDir() {
 				return fs.SkipDir
 			}

@@ -59,7 +59,8 @@ func TestAllThatAScriptHasWrittenIsDelivered(t *testing.T) {
 	writeTree(t, machine, map[string]string{
 		"weir": "", "keys/worker-0/key": "", "worker-0.pid": "", "project/files/__pycache__/a.pyc": "", own + "weir-script.json": "{}",
 		own + "one/checkpoint": large, "project/files/experiments/one/model": "model", "project/files/trainers/notes": "notes",
-		"project/results/final.pt": "final", "top.txt": "top", "project/files/near": "-> experiments/one/model",
+		"project/files/.weir-lock-turn": "",
+		"project/results/final.pt":      "final", "top.txt": "top", "project/files/near": "-> experiments/one/model",
 		"project/files/beside": "-> ../results/final.pt", "project/files/absolute": "-> " + filepath.Join(machine, "top.txt"),
 	})
 	if err == nil {

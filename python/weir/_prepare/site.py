@@ -129,25 +129,31 @@ class FolderTurn:
         self.held_seconds = 0.0
         """How long the last turn has taken."""
         self._acquired = 0.0
-        self._descriptor = os.open(".", os.O_RDONLY)
+        self._descriptors = [os.open(".", os.O_RDONLY)]
+        # On NFS, only the lock of a file that is open for writing reaches the other machines.
+        with contextlib.suppress(OSError, KeyError):
+            self._descriptors.append(os.open(os.environ["WEIR_TURN_FILE"], os.O_RDWR | os.O_CREAT))
         # A loader's worker may outlive a killed script, and must not keep its turn.
         os.register_at_fork(after_in_child=self._forget)
 
     def acquire(self) -> float:
         """Waits for the turn, and returns how many seconds that has taken."""
         began = time.monotonic()
-        with contextlib.suppress(OSError, ValueError):  # some file systems have no locks
-            fcntl.flock(self._descriptor, fcntl.LOCK_EX)
+        self._lock(fcntl.LOCK_EX)
         self._acquired = time.monotonic()
         return self._acquired - began
 
     def release(self) -> None:
         """Ends the turn, if this site has it."""
         self.held_seconds = time.monotonic() - self._acquired
-        with contextlib.suppress(OSError, ValueError):
-            fcntl.flock(self._descriptor, fcntl.LOCK_UN)
+        self._lock(fcntl.LOCK_UN)
+
+    def _lock(self, operation: int) -> None:
+        for descriptor in self._descriptors:
+            with contextlib.suppress(OSError):  # some file systems have no locks
+                fcntl.flock(descriptor, operation)
 
     def _forget(self) -> None:
-        with contextlib.suppress(OSError):
-            os.close(self._descriptor)
-        self._descriptor = -1
+        while self._descriptors:
+            with contextlib.suppress(OSError):
+                os.close(self._descriptors.pop())
