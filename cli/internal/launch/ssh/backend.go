@@ -191,6 +191,8 @@ func (s *backend) Start(ctx context.Context) error {
 		if _, err := s.upgradeMachines(ctx, h, in); err != nil {
 			return err
 		}
+	} else if err := h.checkGPUs(ctx, processes); err != nil {
+		return err
 	}
 	err := s.installAndStart(ctx, h, processes)
 	if err == nil {
@@ -411,6 +413,10 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 	err = h.changeWorkers(ctx, in, workerChange{
 		next: s.newHosts(layout{resized}).Processes, moves: moves, isForced: r.IsForced, keepsOthers: s.HasClientPerSlot(),
 		install: func(ctx context.Context, machine string) error {
+			there := slices.DeleteFunc(s.newHosts(layout{resized}).Processes, func(p Process) bool { return p.Machine != machine })
+			if err := h.checkGPUs(ctx, there); err != nil {
+				return err
+			}
 			if h.runRemotely(ctx, machine, nil, nil, "[ ! -e "+h.Dir+" ]") == nil { // machines may share their home folder
 				installed = append(installed, machine)
 			}

@@ -29,6 +29,9 @@ func (s *backend) PrepareMachines(ctx context.Context) error {
 	if err := h.checkEnvironment(ctx, h.Processes); err != nil {
 		return err
 	}
+	if err := h.checkGPUs(ctx, h.Processes); err != nil {
+		return err
+	}
 	for _, own := range groupByMachine(h.Processes) {
 		if err := s.installWeir(ctx, own[0].Machine); err != nil {
 			return err
