@@ -41,6 +41,7 @@ type launchCmd struct {
 	Lead   launchLeadCmd   `cmd:"" help:"Make a node of a launched run the leader."`
 	Stop   launchStopCmd   `cmd:"" help:"End a launched run at its newest version."`
 	Delete launchDeleteCmd `cmd:"" help:"Remove a launch: its processes, their state, and its folder."`
+	Clean  launchCleanCmd  `cmd:"" help:"Remove ~/weir-copies, the data that machines have kept of weir run --copy."`
 
 	Step launchStepCmd `cmd:"" hidden:""`
 }

@@ -3,6 +3,7 @@ package bundle
 import (
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,6 +24,11 @@ var privateKey = regexp.MustCompile(`(?m)(^|"private_key": *")-----BEGIN [A-Z ]*
 
 // maxKeyFileBytes is more than a private key takes together with its chain of certificates.
 const maxKeyFileBytes = 32 << 10
+
+// HoldsSecrets reports whether the file of a name below dir has credentials or a private key.
+func HoldsSecrets(dir, name string, size int64) bool {
+	return File{Name: name, Size: size, sourcePath: filepath.Join(dir, name)}.holdsSecrets()
+}
 
 // holdsSecrets reports whether a file has credentials or a private key, and so travels only if the user names it.
 func (f File) holdsSecrets() bool {

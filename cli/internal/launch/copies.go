@@ -19,16 +19,21 @@ import (
 	"weir/internal/atomicfile"
 	"weir/internal/json"
 	"weir/internal/words"
+	"weir/service/bundle"
 )
 
-// The files of --copy travel apart from the project, since they may have any size. Each machine keeps them in a store
-// that outlasts the launch, and gets only those that it lacks. This file has the sender's side.
+// The files of --copy travel apart from the project, since they may have any size. Each machine keeps large data in a store
+// that outlasts the launch, and gets only the files that it lacks. This file has the sender's side.
 
 const (
 	// copiesFile lists the files of --copy in a launch's folder.
 	copiesFile = "copies.json"
 	// maxCopiedFiles keeps that list in memory, and a machine's answer to it within a LimitedBuffer.
 	maxCopiedFiles = 500_000
+	// minStoredBytes is the size from which a path of --copy is worth keeping. A smaller one may be a token under any name.
+	minStoredBytes = 1 << 20
+	// TransientStore is the store within a launch's folder on a machine, and so is removed with that.
+	TransientStore = ".copies"
 )
 
 // CopiedFile is a file of --copy, or an empty folder.
@@ -37,6 +42,7 @@ type CopiedFile struct {
 	Size         int64  `json:",omitzero"`
 	Digest       string `json:",omitempty"` // SHA-256; a folder has none
 	IsExecutable bool   `json:",omitzero"`
+	IsTransient  bool   `json:",omitzero"` // it must not outlast the launch
 }
 
 // SumSizes returns the bytes of all files.
@@ -118,8 +124,13 @@ func (l *Launch) RecordCopies(ctx context.Context, progress io.Writer) error {
 	}
 	list := copyLister{root: l.Source}
 	for _, name := range l.Copies {
+		first := len(list.files)
 		if err := list.add(name, nil); err != nil {
 			return console.Usagef("--copy: %s", MaskLines(err.Error()))
+		}
+		isSmall := SumSizes(list.files[first:]) < minStoredBytes
+		for i, f := range list.files[first:] {
+			list.files[first+i].IsTransient = isSmall || bundle.HoldsSecrets(l.Source, f.Name, f.Size)
 		}
 	}
 	meter := NewByteMeter(ctx, progress, "reading "+words.ShortList(l.Copies), SumSizes(list.files))
@@ -149,13 +160,16 @@ func (l *Launch) ReadCopies() (files []CopiedFile, err error) {
 	return files, err
 }
 
+// CopiesParent has the stores of all projects, in a machine's home.
+const CopiesParent = "weir-copies"
+
 // NameCopyStore returns the folder in a machine's home that keeps the project's files of --copy. It needs no quotes.
 func (l *Launch) NameCopyStore() string {
 	name, err := ConvertName(filepath.Base(l.Source))
 	if err != nil {
 		name = "project"
 	}
-	return fmt.Sprintf("weir-copies/%s-%.4x", name, sha256.Sum256([]byte(l.Source)))
+	return fmt.Sprintf("%s/%s-%.4x", CopiesParent, name, sha256.Sum256([]byte(l.Source)))
 }
 
 // WriteCopyList writes the line with which the input of each step for --copy begins.

@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
+	"weir/cli/console"
 	"weir/cli/internal/launch"
 	"weir/internal/words"
 )
@@ -18,7 +21,27 @@ func (s *backend) installCopies(ctx context.Context, machine, project string) er
 	if err != nil {
 		return err
 	}
-	h, store := s.newHosts(s.layout), s.NameCopyStore()
+	var kept, transient []launch.CopiedFile
+	for _, f := range files {
+		if f.IsTransient {
+			transient = append(transient, f)
+		} else {
+			kept = append(kept, f)
+		}
+	}
+	store := s.NameCopyStore()
+	if err := s.installThroughStore(ctx, machine, project, kept, store, ", and kept in ~/"+store+" for the next run"); err != nil {
+		return err
+	}
+	return s.installThroughStore(ctx, machine, project, transient, s.NameRemoteFolder()+"/"+launch.TransientStore, ", for this run only")
+}
+
+// installThroughStore takes a store relative to the machine's home. fate tells the user how long the files stay.
+func (s *backend) installThroughStore(ctx context.Context, machine, project string, files []launch.CopiedFile, store, fate string) error {
+	if len(files) == 0 {
+		return nil
+	}
+	h := s.newHosts(s.layout)
 	runStep := func(verb string, write func(io.Writer) error, out io.Writer) error {
 		command := fmt.Sprintf(`./weir launch step copies %s "$home/%s" %s`, verb, store, project)
 		return h.runRemotely(ctx, machine, &input{write: write}, out, "home=$PWD; "+h.inDir(command))
@@ -34,14 +57,33 @@ func (s *backend) installCopies(ctx context.Context, machine, project string) er
 			missing = append(missing, f)
 		}
 	}
-	names, size := launch.MaskLines(words.ShortList(s.Copies)), launch.SumSizes(missing)
+	paths := slices.DeleteFunc(slices.Clone(s.Copies), func(path string) bool {
+		return !slices.ContainsFunc(missing, func(f launch.CopiedFile) bool { return strings.HasPrefix(f.Name+"/", path+"/") })
+	})
+	names, size := launch.MaskLines(words.ShortList(paths)), launch.SumSizes(missing)
 	if len(missing) > 0 {
 		meter := launch.NewByteMeter(ctx, s.term.Err, fmt.Sprintf("copying %s to %s", names, machine), size)
 		if err := runStep("receive", func(w io.Writer) error { return s.WriteCopies(w, meter, missing) }, nil); err != nil {
 			return err
 		}
-		fmt.Fprintf(s.term.Err, "copied %s to %s: %s with %s, verified, and kept in ~/%s for the next run\n",
-			names, machine, words.Count(len(missing), "file"), words.Bytes(uint64(size)), store)
+		fmt.Fprintf(s.term.Err, "copied %s to %s: %s with %s, verified%s\n",
+			names, machine, words.Count(len(missing), "file"), words.Bytes(uint64(size)), fate)
 	}
 	return runStep("link", writeList, nil)
+}
+
+// RemoveCopies removes what the machines have kept of --copy. A running launch has its own links to those files.
+func RemoveCopies(ctx context.Context, term console.Terminal, run launch.Runner, machines []launch.Machine) error {
+	h := &Hosts{Term: term, Run: run}
+	for _, m := range machines {
+		h.Processes = append(h.Processes, Process{Machine: m.Destination})
+	}
+	return h.visitMachines(h.Processes, term.Out, func(machine string, _ []Process, out io.Writer) error {
+		// Machines may share their home, so another may remove the same files at this moment.
+		err := h.runRemotely(ctx, machine, nil, nil, fmt.Sprintf("rm -rf %s 2>/dev/null || rm -rf %[1]s", launch.CopiesParent))
+		if err == nil {
+			fmt.Fprintf(out, "%s has no ~/%s now\n", machine, launch.CopiesParent)
+		}
+		return err
+	})
 }
