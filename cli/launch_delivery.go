@@ -127,6 +127,13 @@ func (c *stepWrittenCmd) Run(term console.Terminal) error {
 	return printJSONLine(term, sizes)
 }
 
+type stepUndoCmd struct {
+	Dir string `arg:""`
+}
+
+// Run restores the files outside of its folder that the script alone has changed.
+func (c *stepUndoCmd) Run() error { return launch.UndoChanges(c.Dir) }
+
 func printJSONLine(term console.Terminal, value any) error {
 	text, err := json.Marshal(value)
 	if err == nil {

@@ -38,6 +38,7 @@ type launchStepCmd struct {
 	Phases      stepPhasesCmd      `cmd:""`
 	ScriptFiles stepScriptFilesCmd `cmd:""`
 	Written     stepWrittenCmd     `cmd:""`
+	Undo        stepUndoCmd        `cmd:""`
 	Link        stepLinkCmd        `cmd:""`
 	Parameters  stepParametersCmd  `cmd:""`
 	Package     stepPackageCmd     `cmd:""`

@@ -70,7 +70,8 @@ func (r hostedRun) run(ctx context.Context) error {
 			return r.printComparison(ctx, l, b, out, time.Since(began))
 		})
 	}
-	if script, _ := delivery.Read(out); !script.IsWhole() || (&launchDeleteCmd{launchArg: arg}).Run(ctx, silent) != nil {
+	script, _ := delivery.Read(out)
+	if !script.IsWhole() || errors.Is(err, launch.ErrNotUndone) || (&launchDeleteCmd{launchArg: arg}).Run(ctx, silent) != nil {
 		r.nameKeptFolders(arg)
 	}
 	return err

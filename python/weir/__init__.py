@@ -11,7 +11,9 @@ An existing script needs `weir.prepare` and `weir run`. For sites with their own
 run with `weir.join()`.
 """
 
+from weir._prepare import outside_files as _outside_files
 from weir._prepare import startup as _startup
+from weir._protocol import read_files as _read_files
 from weir.cycle import Cycle
 from weir.joined import Joined, join
 from weir.partition import split
@@ -58,5 +60,7 @@ __all__ = [
     "train_private",
 ]
 
+_read_files.watch_reads()
+_outside_files.keep_outside_files()
 _startup.mark_import()
 _startup.seed_script()

@@ -17,7 +17,7 @@ from torch.optim.optimizer import register_optimizer_step_pre_hook
 
 from weir._protocol.checks import check
 from weir._protocol.notices import warn
-from weir._round.written_files import _NATIVE_WRITERS
+from weir._round.written_files import NATIVE_WRITERS
 from weir._torch.tracing import is_compiling, is_tracing
 from weir.cycle import fingerprint_batch
 
@@ -166,7 +166,7 @@ class OwnModelWatch:
                 self._has_evaluated_update = self._count_steps() > self._steps_before
 
         self._wrap(torch.nn.Module, "train", note_mode, hooks)
-        for module, name in _NATIVE_WRITERS.items():
+        for module, name in NATIVE_WRITERS.items():
             with contextlib.suppress(ImportError, AttributeError):
                 self._wrap(importlib.import_module(module), name, self._note_file, hooks)
 

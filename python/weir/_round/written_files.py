@@ -13,12 +13,12 @@ from functools import cache, partial
 from typing import Any
 
 # These open their files outside Python, where no audit event is raised.
-_NATIVE_WRITERS = {
+NATIVE_WRITERS = {
     "torch.serialization": "_open_zipfile_writer",
     "safetensors.torch": "serialize_file",
 }
 # Libraries fill their caches once on each machine, which must not change a run.
-_CACHE_FOLDER = re.compile(r"(^|/)(__pycache__|\.cache|\.triton|torchinductor_[^/]*)/")
+CACHE_FOLDER = re.compile(r"(^|/)(__pycache__|\.cache|\.triton|torchinductor_[^/]*)/")
 
 _watch = threading.local()
 
@@ -31,14 +31,14 @@ def watch_files() -> Iterator[Callable[[], bool]]:
     with ExitStack() as stack:
         stack.callback(setattr, _watch, "paths", getattr(_watch, "paths", None))
         _watch.paths = paths
-        for module, name in _NATIVE_WRITERS.items():
+        for module, name in NATIVE_WRITERS.items():
             with suppress(ImportError):  # a hook may import it only when it saves
                 importlib.import_module(module)
             if write := getattr(sys.modules.get(module), name, None):
                 stack.callback(setattr, sys.modules[module], name, write)
                 setattr(sys.modules[module], name, partial(_call_writer, write))
         yield lambda: any(
-            os.path.isfile(path) and not _CACHE_FOLDER.search(os.path.relpath(path))
+            os.path.isfile(path) and not CACHE_FOLDER.search(os.path.relpath(path))
             for path in paths
         )
 

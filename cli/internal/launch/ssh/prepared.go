@@ -3,11 +3,11 @@ package ssh
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"weir/cli/console"
@@ -109,8 +109,7 @@ const keepFirstGPU = `g=${CUDA_VISIBLE_DEVICES-0}; export CUDA_VISIBLE_DEVICES="
 // assignsGPUs reports whether a worker gives each of its scripts one GPU. The script alone then gets one too, since a trainer's
 // batch depends on their number.
 func (s *backend) assignsGPUs(worker string) bool {
-	isDevice := func(flag string) bool { return strings.HasPrefix(flag, "--device=") }
-	hasDevices := func(p Process) bool { return p.ID == worker && slices.ContainsFunc(p.Flags, isDevice) }
+	hasDevices := func(p Process) bool { return p.ID == worker && countDevices(p.Flags) > 0 }
 	return slices.ContainsFunc(s.listHostProcesses(), hasDevices)
 }
 
@@ -123,12 +122,20 @@ func (s *backend) RunAlone(
 	if err := s.installFreshCopy(ctx, machine); err != nil {
 		return nil, nil, err
 	}
-	command := fmt.Sprintf(`r="$PWD/%s"; cd %s/%s && env %s="$r" %s </dev/null 2>&1`,
-		resultFile, freshProject, bundle.FilesFolder, c.ResultFile, quoteWords(slices.Concat(c.Env, c.Words)...))
+	// The shell also restores the files if this machine has gone away meanwhile.
+	const undoFolder = freshFolder + "/undo"
+	const undo = "./weir launch step undo " + undoFolder
+	command := fmt.Sprintf(`trap : HUP INT TERM PIPE; r=$PWD; (cd %s/%s && exec env %s="$r/%s" %s="$r/%s" %s) </dev/null 2>&1; `+
+		`status=$?; %s 2>/dev/null; exit $status`, freshProject, bundle.FilesFolder, c.ResultFile, resultFile,
+		launch.UndoVariable, undoFolder, quoteWords(slices.Concat(c.Env, c.Words)...), undo)
 	if s.assignsGPUs(worker) {
 		command = keepFirstGPU + command
 	}
-	if err := h.runAfterSetup(ctx, machine, output, h.inDir(command)); err != nil {
+	err = h.runAfterSetup(ctx, machine, output, h.inDir(command))
+	if undoErr := h.runRemotely(ctx, machine, nil, nil, h.inDir(undo)); undoErr != nil {
+		err = errors.Join(err, fmt.Errorf("%w: when it has ended, run %s in ~/%s on %s: %w", launch.ErrNotUndone, undo, h.Dir, machine, undoErr))
+	}
+	if err != nil {
 		return nil, nil, err
 	}
 	var text bytes.Buffer
