@@ -3,9 +3,12 @@ package cli
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"weir/cli/console"
+	"weir/cli/internal/runfolder"
+	"weir/cli/local"
 	"weir/config"
 	"weir/coordinator"
 	"weir/keys"
@@ -178,6 +181,9 @@ func (c *operatorFlags) sendControlRequest(ctx context.Context, term console.Ter
 	}
 	if cluster, err = cluster.For(cfg); err != nil {
 		return err
+	}
+	if ofUp := local.LocateOperatorKeys(filepath.Dir(c.Cluster)); c.Keys == "" && runfolder.PathExists(ofUp, "") {
+		c.Keys = ofUp
 	}
 	folder, err := keys.Open(c.Keys, c.Insecure, cluster)
 	if err != nil {

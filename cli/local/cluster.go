@@ -84,6 +84,11 @@ func (c *Cluster) Run(ctx context.Context, o Observer) error {
 	if err != nil {
 		return err
 	}
+	access, err := openAccess(c.Dir, c.Layout)
+	if err != nil {
+		return err
+	}
+	defer access.close() //nolint:errcheck // keys that are left open nothing
 	c.supervisor.Env = []string{trainer.OwnFoldersVariable + "=" + folders}
 	c.supervisor.OnEvent = (&notifier{runDir: c.Dir, notify: o.Notice, shown: cmp.Or(o.Shown, new(finding.Shown))}).handleEvent
 	group, ctx := errgroup.WithContext(ctx)
@@ -99,6 +104,7 @@ func (c *Cluster) Run(ctx context.Context, o Observer) error {
 	ended := make(chan nodeExit, len(c.Layout.Nodes))
 	for _, n := range c.Layout.Nodes {
 		args := append([]string{"coordinator", "--id", n.ID, "--dir", filepath.Join(c.Dir, "nodes", n.ID), "--restarts-workers"}, shared...)
+		args = append(args, "--keys", filepath.Join(access.keysDir, n.ID))
 		if c.Record {
 			args = append(args, "--record", "frames")
 		}
@@ -113,6 +119,7 @@ func (c *Cluster) Run(ctx context.Context, o Observer) error {
 	for i, w := range c.Layout.Workers {
 		dir := filepath.Join(c.Dir, "workers", w.ID)
 		args := append([]string{"worker", "--id", w.ID, "--dir", dir, "--drain", "0s", "--send-errors"}, shared...)
+		args = append(args, "--keys", filepath.Join(access.keysDir, w.ID))
 		if e := c.Config.LocalEmulation(); e.Speeds || e.Links {
 			args = append(args, "--emulate", fmt.Sprint("--real-speed=", !e.Speeds))
 		}
@@ -122,7 +129,7 @@ func (c *Cluster) Run(ctx context.Context, o Observer) error {
 	}
 	watching, stopWatching := context.WithCancel(ctx)
 	group.Go(func() error {
-		c.watchProgress(watching, o.Status)
+		c.watchProgress(watching, access.urls, o.Status)
 		return nil
 	})
 	group.Go(func() error {
@@ -191,18 +198,15 @@ func (c *Cluster) waitForNodes(ended <-chan nodeExit, notify func(text string)) 
 // statusPollInterval is the time between two queries of the run's progress.
 const statusPollInterval = 250 * time.Millisecond
 
-// Info is the content of cluster.json: the addresses and PIDs of a run's processes.
+// Info is the content of cluster.json: the addresses of the nodes' pages, which are secret, and the PIDs of a run's processes.
 type Info struct {
 	HTTP []string       `json:"http"`
 	PIDs map[string]int `json:"pids"`
 }
 
 // watchProgress keeps cluster.json up to date, and passes the cluster's status to show.
-func (c *Cluster) watchProgress(ctx context.Context, show func(liveURL string, s web.Status)) {
-	var at Info
-	for _, n := range c.Layout.Nodes {
-		at.HTTP = append(at.HTTP, "http://"+n.HTTPAddr())
-	}
+func (c *Cluster) watchProgress(ctx context.Context, urls []string, show func(liveURL string, s web.Status)) {
+	at := Info{HTTP: urls}
 	asker := web.NewStatusClient(at.HTTP, "", nil)
 	defer asker.Close()
 	tick := time.NewTicker(statusPollInterval)
@@ -210,10 +214,10 @@ func (c *Cluster) watchProgress(ctx context.Context, show func(liveURL string, s
 	for {
 		at.PIDs = c.supervisor.PIDs()
 		if text, err := json.Marshal(at); err == nil {
-			_ = atomicfile.WriteBytesNoSync(filepath.Join(c.Dir, "cluster.json"), append(text, '\n'))
+			_ = atomicfile.WriteSecretNoSync(filepath.Join(c.Dir, "cluster.json"), append(text, '\n'))
 		}
 		if s, err := asker.Status(ctx); err == nil {
-			show(at.HTTP[0], s)
+			show(at.HTTP[0]+"/", s)
 		}
 		select {
 		case <-ctx.Done():

@@ -105,8 +105,12 @@ func replaceFileWith(path string, fill func(*os.File) error) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(fill(f), f.Close())
-	if err == nil {
+	return installTempFile(f, path, fill(f))
+}
+
+// installTempFile closes f, and renames it to path. It removes f instead after an error, such as err of its writer.
+func installTempFile(f *os.File, path string, err error) error {
+	if err = errors.Join(err, f.Close()); err == nil {
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
@@ -120,3 +124,13 @@ func WriteBytes(path string, b []byte) error { return Write(path, bytesWriter(b)
 
 // WriteBytesNoSync is like WriteNoSync, with the content given as bytes.
 func WriteBytesNoSync(path string, b []byte) error { return WriteNoSync(path, bytesWriter(b)) }
+
+// WriteSecretNoSync is like WriteBytesNoSync, for a file that no other user may ever have open.
+func WriteSecretNoSync(path string, b []byte) error {
+	f, err := os.CreateTemp(filepath.Dir(path), ".*"+tempSuffix)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(b)
+	return installTempFile(f, path, err)
+}

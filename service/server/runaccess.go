@@ -72,7 +72,7 @@ func (s *server) handleLiveProxy(c *apiCall) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	at.Path, at.RawQuery = "/"+c.PathValue("path"), c.URL.RawQuery
+	at.Path, at.RawQuery = at.Path+"/"+c.PathValue("path"), c.URL.RawQuery
 	proxy := httputil.ReverseProxy{
 		Transport: s.nodeTransport(), Rewrite: func(p *httputil.ProxyRequest) { p.Out.URL, p.Out.Host = at, "" },
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) {
