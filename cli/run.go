@@ -110,7 +110,7 @@ func (c *runCmd) writeConfig(dir string, s runSections) (string, error) {
 		return "", err
 	}
 	s.clients["count"] = s.count
-	script := map[string]any{"kind": "program", "command": c.Command, "folder": folder, "prepared": true, "exit_timeout": "0s"}
+	script := map[string]any{"kind": "program", "command": c.Command, "folder": folder, "prepared": true}
 	if s.devices != nil {
 		script["devices"] = s.devices
 		script["threads"] = 1 // as without devices

@@ -10,7 +10,6 @@ import (
 	"weir/problem/program"
 	"weir/protocol"
 	"weir/replica"
-	"weir/trainer"
 )
 
 // notifyWorkers notifies workers of the decisions applied since the last call: it sends the state
@@ -109,6 +108,9 @@ func (l *leader[T]) serveUntilLogHasRoom(ctx context.Context) error {
 	return nil
 }
 
+// finalDownloadTimeout ends the wait for a worker that has been lost, unless problem.exit_timeout is set.
+const finalDownloadTimeout = 10 * time.Minute
+
 // finalDownloads keeps a stopped run open for the workers whose trainers get the final model.
 type finalDownloads struct {
 	arePending atomic.Bool   // read by other goroutines
@@ -125,7 +127,7 @@ func (l *leader[T]) updateFinalDownloads() {
 	var isStopped bool
 	l.withLockedState(func(s *replica.State[T]) { isStopped = s.Ledger.Stopped() != "" })
 	if isStopped && d.deadline == 0 {
-		d.deadline = l.sessions.leaseClock.now + cmp.Or(time.Duration(p.ExitTimeout), trainer.DefaultExitTimeout)
+		d.deadline = l.sessions.leaseClock.now + cmp.Or(time.Duration(p.ExitTimeout), finalDownloadTimeout)
 	}
 	arePending := false
 	for _, w := range l.sessions.workers {

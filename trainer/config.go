@@ -40,8 +40,7 @@ type Config struct {
 	// HonoursThreadLimits keeps the threads within what OMP_NUM_THREADS and the like allow.
 	HonoursThreadLimits bool
 
-	// ExitTimeout is how long a program may run after it has the final model; 0 is DefaultExitTimeout, or
-	// no limit for a prepared script.
+	// ExitTimeout is how long a program may run after it has the final model; 0 is no limit.
 	ExitTimeout time.Duration
 
 	// Isolate gives each client its own process, and overrides Processes. The process starts with

@@ -1,7 +1,6 @@
 package trainer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,15 +15,11 @@ import (
 	"weir/problem"
 )
 
-// DefaultExitTimeout allows for a test pass, and for saving a large model to a network file system.
-const DefaultExitTimeout = 10 * time.Minute
-
 // Finish gives the final model to the program, which may export it. With isolated clients every
 // process gets it, and Finish waits while the scripts run the code after their loops.
 func (p *Pool[T]) Finish(ctx context.Context, e problem.Ending[T]) {
 	limit := p.config.ExitTimeout
-	if limit > 0 || !p.run.IsPrepared { // what a prepared script writes after its loop is the run's result
-		limit = cmp.Or(limit, DefaultExitTimeout)
+	if limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, limit, fmt.Errorf("it was still running after %v: raise problem.exit_timeout", limit))
 		defer cancel()

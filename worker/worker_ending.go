@@ -28,7 +28,7 @@ import (
 const endingFile = "ending"
 
 // IsEnding reports whether the worker with this folder should be left to exit by itself. It does so
-// within problem.exit_timeout.
+// when its scripts have ended, or after problem.exit_timeout.
 func IsEnding(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, endingFile))
 	return err == nil

@@ -40,14 +40,14 @@ type Config struct {
 	Isolate     bool          `yaml:"isolate" doc:"process isolation: each client runs all its rounds in its own process; for scripts that call weir.join"`
 	Devices     []string      `yaml:"devices" doc:"GPUs, named as in CUDA_VISIBLE_DEVICES; assigned to the processes round-robin, or divided among jobs of several ranks"`
 	Timeout     kind.Duration `yaml:"timeout" doc:"timeout of a round or evaluation, after which the process is considered hung and is replaced; 0 is no limit"`
-	ExitTimeout kind.Duration `yaml:"exit_timeout" before:"10m0s" doc:"timeout for the code after a script's loop, such as a test pass or saving the model; a script that takes longer is terminated; 0 is no limit with problem.prepared, which weir run sets"`
+	ExitTimeout kind.Duration `yaml:"exit_timeout" before:"10m0s" doc:"timeout for the code after a script's loop, such as a test pass or saving the model; a script that takes longer is terminated; 0 is no limit"`
 	Retries     int           `yaml:"retries" range:"[0,1000]" doc:"retries of a round whose process crashed or hung; 0 also turns off the minute for which a cluster retries after errors"`
 }
 
 func init() {
 	problem.Kinds.Add(kind.Kind[problem.Config]{
 		Name: "program", Doc: "external trainer, written in any language",
-		Default: Config{Folder: ".", DType: "float32", Retries: 3, ExitTimeout: kind.Duration(trainer.DefaultExitTimeout)},
+		Default: Config{Folder: ".", DType: "float32", Retries: 3},
 		Uses:    slices.Concat(problem.StepKeys, []string{"local.overlap"}),
 	})
 }

@@ -118,7 +118,7 @@ class Joined:
         """Whether the run has finished. The model then holds the final global model.
 
         Steps that the script takes before it reads this are undone. weir waits for the rest of the
-        script, for at most `problem.exit_timeout`.
+        script, unless `problem.exit_timeout` sets a limit.
         """
         self._ending.is_watched = True
         if self._ending.is_over:

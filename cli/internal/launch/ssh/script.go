@@ -57,7 +57,7 @@ func (s *Script) Status(ctx context.Context) error {
 }
 
 // Wait returns when nothing runs. It tolerates a machine that does not answer for a while, and waits for
-// a worker's scripts, which problem.exit_timeout bounds.
+// a worker's scripts, which only problem.exit_timeout bounds.
 func (s *Script) Wait(ctx context.Context, formatProgress func(web.Status) string) error {
 	var silence, lingering stopwatch
 	var attendance display.Attendance
