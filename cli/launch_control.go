@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"weir/cli/console"
+	"weir/cli/internal/delivery"
 	"weir/cli/internal/display"
 	"weir/cli/internal/launch"
 	"weir/cli/internal/runfolder"
@@ -299,7 +300,8 @@ func (c *launchFetchCmd) reportOutcome(
 	if advice := adviseAfterFailedLaunch(l); advice != "" {
 		fmt.Fprintln(term.Err, "weir: "+advice)
 	}
-	return cmp.Or(checkLaunchResult(l, loaded.Summary), outcome, checkDeliveredStatus(out))
+	script, _ := delivery.Read(out)
+	return cmp.Or(checkLaunchResult(l, loaded.Summary), outcome, checkDeliveredStatus(out), checkWholeResult(loaded, script))
 }
 
 // checkLaunchResult is checkRunResult with the exit status 1 for a launch of weir run, as in its simulation. Other launches keep

@@ -9,6 +9,7 @@ import (
 
 	"weir/cli/console"
 	"weir/cli/internal/builtin"
+	"weir/cli/internal/delivery"
 	"weir/cli/internal/display"
 	"weir/cli/internal/flower"
 	"weir/cli/internal/runfolder"
@@ -88,8 +89,9 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	var scriptErr error
+	var script delivery.Script
 	if err == nil && j.Config.Problem.IsPrepared() {
-		script := chooseSimulatedScript(j.Dir)
+		script = chooseSimulatedScript(j.Dir)
 		if loaded, err = addDoubt(loaded, script); err != nil {
 			return err
 		}
@@ -112,7 +114,7 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 	if scriptErr != nil {
 		return scriptErr
 	}
-	return flower.RunPostTraining(ctx, term, j.FlowerServer, j.Config, j.Dir)
+	return cmp.Or(flower.RunPostTraining(ctx, term, j.FlowerServer, j.Config, j.Dir), checkWholeResult(loaded, script))
 }
 
 // openRun loads the config and prepares the run's folder, for a new or a resumed run.

@@ -99,7 +99,7 @@ def test_a_run_without_a_limit_ends_although_its_scripts_read_over(tmp_path):
 
 @full
 def test_a_terminated_script_is_named(tmp_path):
-    record, said = train(tmp_path, "ends.py", "problem.exit_timeout=8s", kind="stalls")
+    record, said = train(tmp_path, "ends.py", "problem.exit_timeout=8s", status=1, kind="stalls")
     assert "terminated the script of client 1" in said and "raise problem.exit_timeout" in said
     require_final_model(tmp_path, record, [0])
 

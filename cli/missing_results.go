@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"weir/cli/internal/delivery"
+	"weir/internal/finding"
+	"weir/record"
+)
+
+// lostEndingKinds say that the files which a program writes after the run are missing, or hold another model.
+var lostEndingKinds = []finding.Kind{
+	finding.FailedEnding, finding.TerminatedEnding, finding.MissedFinalModel,
+	"trainer:export_failed", "trainer:script_terminated", "trainer:checkpoints_not_copied",
+}
+
+// checkWholeResult returns an error if a run has trained to its end, but a part of its result is missing. All machines of a
+// prepared script write the same files, so the failure of one does no harm if the delivered script is whole.
+func checkWholeResult(l *record.Loaded, script delivery.Script) error {
+	var kinds []string
+	for _, f := range l.Summary.Findings {
+		isOfOtherScript := script.IsWhole() || script.HasEndedWell() && !slices.Contains(f.Subject.Clients, uint32(script.Client))
+		if f.Kind == finding.MissingModels || slices.Contains(lostEndingKinds, f.Kind) && !isOfOtherScript {
+			kinds = append(kinds, strings.TrimPrefix(string(f.Kind), "trainer:"))
+		}
+	}
+	if kinds == nil {
+		return nil
+	}
+	slices.Sort(kinds)
+	return fmt.Errorf("the training has finished, but a part of its result is missing (%s): see the warnings in weir report %s",
+		strings.Join(slices.Compact(kinds), ", "), l.Dir)
+}
+
+// checkWholeLocalResult is checkWholeResult for weir up, which delivers no script. Any prepared one that has ended well will do.
+func checkWholeLocalResult(l *record.Loaded, isPrepared bool) error {
+	var script delivery.Script
+	err := checkWholeResult(l, script)
+	for script.HasExited = true; err != nil && isPrepared && script.Client < l.Summary.Clients; script.Client++ {
+		err = checkWholeResult(l, script)
+	}
+	return err
+}
