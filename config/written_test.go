@@ -11,6 +11,7 @@ import (
 	"weir/internal/suite"
 	"weir/problem/learn"
 	"weir/problem/learn/network"
+	"weir/problem/program"
 )
 
 // A run's config.yaml names every value. With another kind it is still the config that the run was
@@ -180,5 +181,17 @@ func TestKeysThatAWrittenConfigLacks(t *testing.T) {
 	old, err := load("config.yaml", []byte(written), nil)
 	if err != nil || len(Differences([]byte(written), old.YAML())) > 0 {
 		t.Errorf("%v, %v", Differences([]byte(written), old.YAML()), err)
+	}
+}
+
+// A stored config without problem.exit_timeout means the ten minutes of earlier releases.
+func TestAStoredConfigKeepsItsExitTimeout(t *testing.T) {
+	c, err := load("run.yaml", []byte("problem: {kind: program, command: [train]}\n"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored, err := load("config.yaml", c.Written(), nil)
+	if err != nil || stored.Problem.Config.(program.Config).ExitTimeout != 0 {
+		t.Errorf("got %+v: %v", stored.Problem.Config, err)
 	}
 }

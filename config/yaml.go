@@ -89,6 +89,7 @@ func (c Config) encodeSettings(form yamlForm) (*yaml.Node, storedOrigin) {
 		}
 		isChosen := stored.listsDefaults && explicit.has(key)
 		isNeeded := isChosen || key == "problem.asynchronous" && c.Problem.IsPrepared() // without it, the key may be implied
+		isNeeded = isNeeded || v.CanInt() && k.Before != "" && k.Before != "0"          // without it, the legacy value would apply
 		if d, ok := defaults[key]; !isNeeded && isEmptyValue(v) && (!ok || isEmptyValue(d)) {
 			return
 		}
