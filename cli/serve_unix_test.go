@@ -28,7 +28,7 @@ import (
 )
 
 // anyOfAda are the rules of a site that takes any clients of ada.
-const anyOfAda = "{from: [ADA], programs: any, data: shared, runs: 2}"
+const anyOfAda = "{from: [ADA], programs: any, data: shared, runs: 2, logs: errors}"
 
 // Whatever is killed, in whatever state of its run, no run is stuck or lost, and no process stays.
 // WEIR_REPEAT sets another number of kills, and WEIR_SEED another order.

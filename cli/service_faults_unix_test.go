@@ -165,7 +165,7 @@ var serviceFaults = []serviceFault{
 // faultPhases are the states of a run in which a fault strikes.
 var faultPhases = []string{"queued", "starting", "training", "training", "finishing", "stopping"}
 
-const trustAda = "from: [ADA]\nprograms: any"
+const trustAda = "from: [ADA]\nprograms: any\nlogs: errors"
 
 var onlyFault = flag.Int("fault", -1, "repeat only the service's fault with this number")
 
