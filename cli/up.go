@@ -159,7 +159,8 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 		}
 		return errAlreadyReported
 	}
-	return cmp.Or(flower.RunPostTraining(ctx, term, j.FlowerServer, j.Config, j.Dir), checkWholeLocalResult(loaded, r.cfg.Problem.IsPrepared()))
+	err = flower.RunPostTraining(ctx, term, j.FlowerServer, j.Config, j.Dir)
+	return cmp.Or(err, checkWholeLocalResult(loaded, r.cfg.Problem.IsPrepared()))
 }
 
 // newObserver returns the callbacks that show the cluster's notices and progress.

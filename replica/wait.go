@@ -76,7 +76,8 @@ func (r *Run[T]) DescribeWait(w Wait, workers []config.Worker) *Wait {
 	case WaitForEvaluation:
 		w.Reason, w.Remedy = "waiting for the evaluation of the final model", "wait, or stop the workers to end without it"
 	case WaitForDownloads:
-		w.Reason, w.Remedy = "waiting for the scripts to download the final model", "wait for at most problem.exit_timeout, or ten minutes without it"
+		w.Reason = "waiting for the scripts to download the final model"
+		w.Remedy = "wait for at most problem.exit_timeout, or ten minutes without it"
 	}
 	return &w
 }

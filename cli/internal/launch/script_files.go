@@ -33,7 +33,8 @@ const trainersAlias = "trainers.weir-alias"
 
 // ownNamePatterns match what weir itself puts into a launch's folder and into its project, beside the indexed files.
 var ownNamePatterns = map[string]*regexp.Regexp{
-	grandparentSuffix: regexp.MustCompile(`^(project|state|keys|alone|\.copies|nohup\.out|(weir|site-packages|cluster\.yaml|keys\.tar)(\.new)?|` +
+	grandparentSuffix: regexp.MustCompile(`^(project|state|keys|alone|\.copies|nohup\.out|` +
+		`(weir|site-packages|cluster\.yaml|keys\.tar)(\.new)?|` +
 		`(node|worker)-\d+\.(pid|run|log|stopping))$`),
 	parentSuffix: regexp.MustCompile(`^(files|\.index\.json|\.unpacked|\.incoming)$`),
 }

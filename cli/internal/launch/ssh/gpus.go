@@ -9,8 +9,10 @@ import (
 
 // checkGPUsCommand fails on a machine that has GPUs, but fewer than it needs. CUDA would show a script with a higher number no
 // device, and most scripts then train on the CPU without a word. The worker itself checks the GPUs that the variable allots.
-const checkGPUsCommand = `[ -z "${CUDA_VISIBLE_DEVICES+set}" ] || exit 0; n=$(nvidia-smi -L 2>/dev/null </dev/null | grep -c '^GPU ' || true); ` +
-	`[ $n -eq 0 ] || [ $n -ge %d ] || { echo "has $n GPU(s), but needs %[1]d: lower its slots or --gpus, let its slots share one with --gpus 1, ` +
+const checkGPUsCommand = `[ -z "${CUDA_VISIBLE_DEVICES+set}" ] || exit 0; ` +
+	`n=$(nvidia-smi -L 2>/dev/null </dev/null | grep -c '^GPU ' || true); ` +
+	`[ $n -eq 0 ] || [ $n -ge %d ] || { echo "has $n GPU(s), but needs %[1]d: lower its slots or --gpus, ` +
+	`let its slots share one with --gpus 1, ` +
 	`or choose GPUs or MIG instances with --env CUDA_VISIBLE_DEVICES=LIST, which is empty for the CPU" >&2; exit 1; }`
 
 // checkGPUs returns an error if a worker would give a trainer a GPU that its machine does not have.
