@@ -162,5 +162,8 @@ func NewAdmission(now int64, id compress.ID, r *protocol.Report, countsSteps boo
 	if countsSteps {
 		c.Steps = uint64(r.Steps)
 	}
+	if _, isScript := r.Metrics.Get(problem.EndMetric); isScript {
+		c.RMS, _ = r.Metrics.Get(problem.GradientRMSMetric)
+	}
 	return c
 }

@@ -57,6 +57,10 @@ func (l *Ledger) admitUpdate(d *Decision, c Command) {
 	if reason == None && l.checkNormBound(k, norm, c.Base) {
 		reason = TooLarge
 	}
+	if reason == None && l.refusesAsOutlier(&c, k) {
+		reason, d.IsOutlier = TooLarge, true
+		k.recordOutlier()
+	}
 	if isFirst && k.normHistory.Newest > 0 {
 		d.OversizedClients = l.recheckFirstUpdateNorms()
 	}
@@ -189,6 +193,10 @@ func (l *Ledger) addToWindow(d *Decision, c Command, k *clientState) {
 	})
 	if d.Scaling.Applied {
 		weight = float64(weight * d.Scaling.Weight)
+	}
+	// The update of a late verdict would return with the client's error feedback, so an outdated one counts with the weight 0.
+	if k.isTainted = l.isOutdated(c.Base); k.isTainted {
+		weight, part, discount, c.Steps, d.IsOutdated = 0, 0, 0, 0, true
 	}
 	d.Verdict, d.Weight, d.Discount = Admitted, weight, discount
 	l.weightNormaliser += part

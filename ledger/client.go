@@ -33,7 +33,9 @@ type clientState struct {
 	inFlightRoundIndex uint32  // index into Ledger.inFlightRounds while the client's update is awaited
 	normHistory        aggregate.Sizes
 	phase              clientPhase
-	inIdleList         bool // in Ledger.idleClients; a client that left stays there until assignRounds drops it
+	isTainted          bool  // see Ledger.IsTainted
+	probationRounds    uint8 // see guard.go
+	inIdleList         bool  // in Ledger.idleClients; a client that left stays there until assignRounds drops it
 }
 
 func (k *clientState) isPresent() bool { return k.phase != absent && k.phase != absentWithUpdate }

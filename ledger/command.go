@@ -68,7 +68,7 @@ type Command struct {
 	Seq     uint64  // admit: the round's sequence number; register, leave: Ledger.Mark at the last heartbeat, 0 for now
 	Base    uint64  // admit: model version from which the client started training
 	Loss    float64 // admit: training loss; NaN if it was not measured
-	RMS     float64 // admit: root mean square of the per-sample losses
+	RMS     float64 // admit: root mean square of the per-sample losses; of a prepared script, of its gradients, or 0
 	Cosine  float64 // admit: cosine similarity of the update and the model's direction; NaN if undefined
 	Norm    float64 // admit: L2 norm of the update as reported; Machine replaces it with the decoded norm
 	Fault   Reason  // admit: why the update's frames failed verification, or None

@@ -46,7 +46,7 @@ const (
 	TooOld               // the update's staleness exceeds staleness.max
 	RoundOver            // the update arrived after its round's deadline
 	RunOver              // the update arrived after the run had stopped
-	TooLarge             // the update's norm exceeds aggregate.max_norm
+	TooLarge             // the update's norm exceeds aggregate.max_norm, or is an outlier
 	TooSoon              // the client's last update is fewer than aggregate.separation versions back
 	lastReason    = TooSoon
 )
@@ -78,6 +78,10 @@ type Decision struct {
 	Assign    []Assignment     // the rounds that start now
 	Stopped   string           // why the run stopped: versions, rounds, steps, time, target, diverged, or a stop command's Why
 	Regrets   bool             // the update memory must be reset: it holds an oversized earlier update of this client
+	// IsOutlier is set if the guard, and not aggregate.max_norm, has refused the update as too large.
+	IsOutlier bool
+	// IsOutdated is set if the guard has admitted the update with the weight 0, for its age.
+	IsOutdated bool
 	// OversizedClients lists other clients whose earlier update requires such a reset.
 	OversizedClients []uint32
 	// FromSlowClient is set if the decoded update also belongs in the slow clients' part of the update memory.
@@ -101,6 +105,7 @@ type Commit struct {
 	// Forgotten lists the clients that have been away for so long that the update memory is reset
 	// after this version.
 	Forgotten []uint32
+	Guard     Intervention
 
 	MemorySamples float64 // divisor of the update memory's sum of n_i h_i
 	Uptake        float64 // mean fraction of delta_i - h_i that the window's clients sent

@@ -33,7 +33,8 @@
 // update that was already admitted stays in the window. If its client returns before the commit,
 // the client continues to await the commit.
 //
-// The late update of a prepared script may join the open window instead (scriptwindow.go).
+// The late update of a prepared script may join the open window instead (scriptwindow.go). The guard
+// keeps harmful updates out of such a script's model (guard.go).
 //
 // With staleness.cutoff, a commit also moves training and straggling clients to idle if their round
 // has become too stale (cancel.go).

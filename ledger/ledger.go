@@ -38,6 +38,7 @@ type Ledger struct {
 	autoWindow               *autoWindow // nil unless aggregate.window is auto; commitPeriod then stays 0
 	budget                   *stepBudget // nil without Bounds.Steps
 	scriptWindow             ScriptWindow
+	guard                    guard // stays zero unless Config.isGuarded
 	started                  bool
 	stopReason               string
 

@@ -42,6 +42,7 @@ func NewMachine[T vec.Float](c Config, updates compress.Config, optimiser outer.
 		}
 	}
 	m.semanticsVersion, m.tracksStepNorm = c.Rules, l.Measures()
+	m.allocateGoodVersion()
 	m.statistics.scaling.enabled = l.aggregator.ScalesWeights()
 	return &Machine[T]{l, m}, nil
 }
@@ -124,6 +125,8 @@ func (m *Machine[T]) commit(d *Decision) {
 		case outer.Gain:
 			steps, weights := d.Commit.listStepsAndWeights()
 			m.Model.optimiser = o.ForRound(steps, weights, d.Commit.listNorms(), m.Ledger.PlannedRateFactor())
+			o.LimitAgreement(m.Model.optimiserState.Scalars, m.Ledger.guard.findMinAgreement())
+			m.Model.followGuard(d.Commit.Guard)
 		}
 		m.Model.Commit(d.Commit.Scale, rate, d.Commit.MemorySamples)
 		m.reportStepToLedger(d)

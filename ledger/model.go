@@ -59,7 +59,8 @@ type Model[T vec.Float] struct {
 
 	sharedWithSnapshot bool // a snapshot shares the vectors, so a commit must copy them before writing
 
-	diverged bool // the last step produced a NaN or infinite value
+	restoresGood bool // the commit in progress: see followGuard
+	diverged     bool // the last step produced a NaN or infinite value
 
 	semanticsVersion Rules
 	updateMemory     *updateMemory[T] // nil unless aggregate.memory is mean
@@ -131,6 +132,9 @@ func Vectors(cfg Config, c compress.Config, o outer.Optimiser) int {
 func CountVectors(cfg Config, c compress.Config, o outer.Optimiser) (state, scratch int) {
 	state, _ = o.Memory()
 	state += 2 // the newest version and the window's sum
+	if keepsGoodVersion(o, cfg.Rules) {
+		state++
+	}
 	if !c.Down.IsLossless() {
 		state++ // the downlink's exact model
 	}
@@ -295,13 +299,13 @@ func (m *Model[T]) Commit(scale, rate, samples float64) {
 	var finite bool
 	switch {
 	case m.downlink == nil:
-		finite = m.applyOptimiser(next.X, last.X, T(scale), T(rate), statisticsRate)
+		finite = m.applyOptimiser(next.X, m.chooseOrigin(last.X), T(scale), T(rate), statisticsRate)
 	case m.downlink.exactModel == nil:
 		factor := outer.Factor(m.optimiser.(outer.Linear), T(scale), T(rate)) // hasSparseSteps has checked the type
 		next.Bytes, finite = m.applySparseStep(next, last, -factor, -statisticsRate)
 	default:
-		finite = m.applyOptimiser(m.downlink.exactModel, m.downlink.exactModel, T(scale), T(rate), statisticsRate)
-		next.Bytes = m.publishCompressed(next, last, finite)
+		finite = m.applyOptimiser(m.downlink.exactModel, m.chooseOrigin(m.downlink.exactModel), T(scale), T(rate), statisticsRate)
+		next.Bytes = m.publishCompressed(next, last, finite && !m.restoresGood) // an approximation would keep a part of the harm
 	}
 	m.sum.clear()
 	if m.updateMemory != nil {

@@ -16,10 +16,10 @@ import (
 // R(x) - x^, then the step between the two versions, and is zero again afterwards.
 
 // publishCompressed turns the residual into the version next, and returns the encoded size of the
-// difference. A model that cannot be encoded is published uncompressed, with the dense size.
-func (m *Model[T]) publishCompressed(next, last *Version[T], isFinite bool) (bytes int) {
+// difference. Without mayEncode, or if the model cannot be encoded, it is published uncompressed, with the dense size.
+func (m *Model[T]) publishCompressed(next, last *Version[T], mayEncode bool) (bytes int) {
 	d, step := m.downlink, m.sum.denseSum
-	if isFinite && m.encodeResidual(next.Number) {
+	if mayEncode && m.encodeResidual(next.Number) {
 		d.decoding = decodingPass[T]{next.X, last.X}
 		m.runPass(&d.decoding)
 		d.decoding, bytes = decodingPass[T]{}, len(d.frames)

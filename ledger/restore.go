@@ -28,7 +28,10 @@ func (m *Model[T]) ReadSnapshot(in io.Reader) error {
 	if err != nil {
 		return err
 	}
-	m.semanticsVersion = rules
+	if m.semanticsVersion != rules {
+		m.semanticsVersion = rules
+		m.allocateGoodVersion()
+	}
 	next := m.newestVersion
 	if next.refCount > 1 {
 		next = &Version[T]{X: make([]T, len(next.X)), refCount: 1}

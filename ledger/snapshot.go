@@ -54,7 +54,7 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 			k.committedUpdates, k.refusedUpdates, k.windowsInEarlierConnections, k.connectedSinceWindow,
 			math.Float64bits(k.committedWeight),
 			uint64(k.normHistory.Usual)<<48|uint64(k.normHistory.Newest)<<32|uint64(k.normHistory.Largest)<<16|
-				uint64(k.phase)<<1|boolToUint(k.inIdleList))
+				uint64(k.probationRounds)<<9|boolToUint(k.isTainted)<<8|uint64(k.phase)<<1|boolToUint(k.inIdleList))
 	}
 	l.appendSelection(&w)
 	w.putIDs(l.idleClients)
@@ -91,6 +91,7 @@ func (l *Ledger) AppendSnapshot(dst []byte) []byte {
 		l.budget.appendSnapshot(&w)
 	}
 	l.appendScriptWindow(&w)
+	l.appendGuard(&w)
 	if l.config.HasProbes {
 		w.putUints(boolToUint(l.hasFullRounds))
 	}
@@ -149,6 +150,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 			Usual: aggregate.NormCode(bits >> 48), Newest: aggregate.NormCode(bits >> 32),
 			Largest: aggregate.NormCode(bits >> 16),
 		}
+		k.probationRounds, k.isTainted = uint8(bits>>9&0x7f), bits>>8&1 != 0
 		k.phase, k.inIdleList = clientPhase(bits>>1&0x7f), bits&1 != 0
 	}
 	l.restoreSelection(&r)
@@ -196,6 +198,7 @@ func (l *Ledger) Restore(snapshot []byte) error {
 		l.budget.restoreSnapshot(&r, l.clients)
 	}
 	l.restoreScriptWindow(&r)
+	l.restoreGuard(&r)
 	l.hasFullRounds = l.config.HasProbes && r.Uint64() != 0
 	l.undiscountedWeight = 0
 	if l.discountsLearningRate() {

@@ -17,12 +17,13 @@ type gainPlan struct {
 	rateFactor float64 // of the next version's rounds
 }
 
-// Agreement returns the agreement of the updates that outer.Gain has measured, or 1 with another optimiser.
+// Agreement returns the agreement of the updates that outer.Gain has measured, as far as the guard trusts it, or 1 with
+// another optimiser.
 func (l *Ledger) Agreement() float64 {
 	if !l.config.MeasuresGain {
 		return 1
 	}
-	return l.budget.gain.agreement
+	return max(l.budget.gain.agreement, l.guard.findMinAgreement())
 }
 
 func (l *Ledger) recordAgreement(agreement float64) {

@@ -149,8 +149,15 @@ func (l *Ledger) flushWindow(d *Decision, c Command) {
 
 // commitWindow commits the open window and opens the next.
 func (l *Ledger) commitWindow(d *Decision, now int64) {
+	intervention := l.guardWindow()
 	l.version++
 	l.lastCommit = l.buildCommit(now)
+	if l.lastCommit.Guard = intervention; intervention.RestoresGood || intervention.Outliers != nil {
+		l.lastCommit.Scale = 0
+	}
+	if l.HasExploded() {
+		l.stop(d, ending.Diverged)
+	}
 	l.rotateRestingClients()
 	for _, e := range l.windowUpdates {
 		k := &l.clients[e.Client]

@@ -95,6 +95,9 @@ func (o Gain) ForRound(steps, weights, norms []float64, rateFactor float64) Gain
 // ReadAgreement returns a from the optimiser's state.
 func (Gain) ReadAgreement(scalars []float64) float64 { return 1 - scalars[0] }
 
+// LimitAgreement raises a to at least the given value, which lowers the gain.
+func (Gain) LimitAgreement(scalars []float64, least float64) { scalars[0] = min(scalars[0], 1-least) }
+
 // Memory implements Optimiser. The state is the momentum buffer, and 1 - a, since it begins at zero.
 func (Gain) Memory() (vectors, scalars int) { return 1, 1 }
 

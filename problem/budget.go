@@ -14,6 +14,8 @@ type BudgetPosition struct {
 	Epoch uint64 `json:",omitzero"`
 	// RateFactor multiplies a prepared script's learning rates; 0 if the run does not raise them.
 	RateFactor float64 `json:",omitzero"`
+	// IsTainted tells a prepared script to drop its momentum and its early steps, since its last round was harmful.
+	IsTainted bool `json:",omitzero"`
 }
 
 // FindMiddle returns the share of a budget that is spent in the middle of the round. The part of

@@ -56,3 +56,8 @@ func (d *Description) RankMetrics(reported []string) (names []string) {
 	})
 	return append(names, others...)
 }
+
+// IsLoss reports whether a metric's name has the word loss.
+func IsLoss(name string) bool {
+	return slices.Contains(strings.Split(strings.ToLower(name), "_"), "loss")
+}

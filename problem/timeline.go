@@ -20,7 +20,7 @@ type Timeline struct {
 	// First is the script's number for its first epoch, or without epochs for its first step. The intervals of a script
 	// without epochs refer to its numbers. A script that resumes from its own checkpoint begins later, and ends as the run does.
 	First uint64 `json:"first,omitzero"`
-	// HasFixedRate says that the script's optimiser has no learning rate that weir could raise.
+	// HasFixedRate says that the script's optimiser has no learning rate that weir could raise safely.
 	HasFixedRate bool `json:"fixed_rate,omitzero"`
 
 	Samples uint64 `json:"samples"` // of the data set, which every client must have
@@ -36,6 +36,7 @@ const (
 	EndMetric               = "end_position"       // of the round, on the timeline
 	JudgedRateMetric        = "judged_rate"        // that a scheduler has set from a metric, at the last boundary
 	JudgedPositionMetric    = "judged_position"    // of that boundary
+	GradientRMSMetric       = "gradient_rms"       // the root of the optimiser's second moment, if it has one
 	FirstBatchesMetric      = "first_batches"      // a checksum of the first batches of a process, reported once
 )
 

@@ -25,7 +25,7 @@ func (j *Journal) Diverged() string {
 			return fmt.Sprintf("loss is %.3g", m.Value)
 		}
 	}
-	return ""
+	return j.Ruin
 }
 
 // The weights of a version should sum to 1 on average, before FedAsync's alpha; staleness discounts

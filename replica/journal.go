@@ -49,6 +49,7 @@ type Journal struct {
 	Metrics    map[string]*record.Series
 	Latest     problem.Metrics
 	Evaluated  uint64 // 1 + the version that Latest belongs to; 0 if unknown
+	Ruin       string `json:",omitzero"` // how the final evaluation shows that the run has diverged
 	Target     *record.TimeToTarget
 	Pending    []record.UpdateRow // rows of the open window's updates, in the ledger's order
 	Open       []Open             // the newest versions, whose rows are not written yet
@@ -216,7 +217,9 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 			j.Transfers.OverlappedSteps += uint64(plan.EarlySteps)
 		}
 	}
-	if d.Reason == ledger.TooLarge {
+	if d.IsOutlier {
+		j.raiseFinding(newOutlierFinding(c.Client))
+	} else if d.Reason == ledger.TooLarge {
 		j.TooLarge = incrementCount(j.TooLarge, c.Client)
 	}
 	if d.Verdict == ledger.Late {
@@ -248,6 +251,9 @@ func (j *Journal) Arrived(c *ledger.Command, d *ledger.Decision, report *protoco
 	}
 	if c.Why != "" {
 		row.Reason = "failed"
+	}
+	if d.IsOutdated {
+		row.Reason = ledger.TooOld.String()
 	}
 	if len(report.Metrics) > 0 {
 		row.Reported = j.limitReportedMetrics(report.Metrics)
@@ -322,6 +328,7 @@ func (j *Journal) recordVersion(c *ledger.Commit, m ledger.Motion, wallSeconds f
 				j.Zero++
 			}
 		}
+		j.recordIntervention(c)
 		j.raiseFinding(j.Balance.addCommit(c))
 		j.raiseFinding(j.Steps.addStep(m, &row))
 		if forgotten := j.Exhausted.keepAbsent(c.Forgotten); len(forgotten) > 0 {
@@ -380,6 +387,7 @@ func (j *Journal) writeUpdateRows(c *ledger.Commit) error {
 	for i, e := range c.Updates {
 		update := j.Pending[i]
 		update.Version, update.Weight, update.Discount = c.Version, c.Weight(e), update.Discount*c.Discount
+		update.Reason = cmp.Or(explainOmission(c, e), update.Reason)
 		j.Updates++
 		if err := j.rows.Update(update); err != nil {
 			return err

@@ -10,6 +10,8 @@ import (
 	"weir/internal/diagnose"
 	"weir/internal/ending"
 	"weir/internal/finding"
+	"weir/internal/semantics"
+	"weir/internal/timeline"
 	"weir/ledger"
 	"weir/problem"
 	"weir/record"
@@ -119,6 +121,9 @@ func (r *Run[T]) Version(c *ledger.Commit, wall float64) (record.VersionRow, err
 		}
 	}
 	row, err := j.recordVersion(c, r.Model.Motion(), wall, r.Evaluates(c))
+	if r.config.Problem.IsPrepared() && semantics.Has(r.Ledger.Rules(), semantics.GuardedScripts) {
+		j.Timeline.RecordStepCosines(j.Steps.Cosine.Mean(timeline.SwingVersions), j.Steps.Cosine.N)
+	}
 	if row.Version == zeroWeightsVersion && r.Ledger.Stopped() == "" {
 		j.raiseFinding(r.checkZeroWeights())
 	}
@@ -134,6 +139,7 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 	if err := r.Journal.recordEvaluation(version, metrics, r.Problem, use, r.evaluatesOwnData()); err != nil {
 		return ledger.Command{}, err
 	}
+	r.Journal.Ruin = r.findRuin(version)
 	if r.Journal.Diverged() != "" {
 		return ledger.Command{Kind: ledger.Stop, Time: now, Why: ending.Diverged}, nil
 	}

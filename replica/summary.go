@@ -124,6 +124,9 @@ func (r *Run[T]) divergenceReason(e End) string {
 	if why := r.Journal.Diverged(); why != "" || e.StoppedBy != ending.Diverged {
 		return why
 	}
+	if r.Ledger.HasExploded() {
+		return ExplodedUpdates
+	}
 	if vec.Finite(r.Model.Newest().X) { // the run was stopped before any evaluation showed the divergence
 		return "every client's loss or update is not a number"
 	}

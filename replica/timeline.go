@@ -63,7 +63,7 @@ func (s scriptTimeline[T]) makePlan(assigned []ledger.Assignment) *ScriptPlan {
 		Timeline: t, Position: position, End: r.Ledger.PlannedPosition(), Now: r.Ledger.Standing(assigned[0].Client).Assigned,
 		MaxSteps: r.config.Local.StepsBySpeed, StepFactor: r.config.Problem.StepFactor(),
 		MeasuresGain: r.config.MeasuresGain(), RaisesRate: r.config.RaisesRate() && !t.HasFixedRate, Agreement: r.Ledger.Agreement(),
-		Overlaps: r.config.Local.HasAutoOverlap() && r.Problem.CanOverlap,
+		Overlaps: r.config.Local.HasAutoOverlap() && r.Problem.CanOverlap && !planner.HasSwung,
 	}
 	for _, a := range assigned {
 		request.Clients = append(request.Clients, a.Client)
@@ -114,7 +114,7 @@ func (s scriptTimeline[T]) applyPlan(plan *ScriptPlan, d *ledger.Decision) {
 			r.Ledger.Withdraw(d, round.Client)
 			continue
 		}
-		budget.Pace = float64(budget.Span) / float64(round.Steps)
+		budget.Pace, budget.IsTainted = float64(budget.Span)/float64(round.Steps), r.Ledger.IsTainted(round.Client)
 		(*plans)[round.Client] = RoundPlan{
 			Seq: round.Seq, Base: r.Ledger.Version(), Steps: round.Steps, Budget: budget, Assigned: now,
 			EarlySteps: round.EarlySteps, Overlap: round.Overlap,
@@ -122,12 +122,14 @@ func (s scriptTimeline[T]) applyPlan(plan *ScriptPlan, d *ledger.Decision) {
 	}
 }
 
-// countEarlySteps returns the steps that each client has taken after its last update. A script drops them at a boundary.
+// countEarlySteps returns the steps that each client has taken after its last update. A script drops them at a boundary,
+// and after a harmful round.
 func (s scriptTimeline[T]) countEarlySteps(request timeline.Request) []int {
 	early := make([]int, len(request.Clients))
 	for i, client := range request.Clients {
 		last, isFound := s.run.Journal.Plans.Find(client, s.run.Ledger.Standing(client).Seq-1)
-		if isFound && last.Budget.Spent < request.Position && request.Position < request.Timeline.FindBoundary(last.Budget.Spent) {
+		isKept := isFound && !s.run.Ledger.IsTainted(client)
+		if isKept && last.Budget.Spent < request.Position && request.Position < request.Timeline.FindBoundary(last.Budget.Spent) {
 			early[i] = last.Overlap
 		}
 	}

@@ -411,6 +411,9 @@ func (r *run[T]) executeDecision(d *ledger.Decision) error {
 		return r.newDivergedError(c.Version-1, -1, why)
 	}
 	if d.Stopped == ending.Diverged {
+		if r.replica.Ledger.HasExploded() {
+			return r.newDivergedError(c.Version-1, -1, replica.ExplodedUpdates)
+		}
 		return r.newDivergedError(c.Version-1, -1, "the model is not a number")
 	}
 	if next.Kind != 0 {

@@ -236,7 +236,7 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 	}
 	if p.run.IsPrepared {
 		m.Spent, m.Span, m.Length, m.Epoch = &r.Budget.Spent, r.Budget.Span, r.Budget.Length, r.Budget.Epoch
-		m.RateFactor = r.Budget.RateFactor
+		m.RateFactor, m.IsTainted = r.Budget.RateFactor, r.Budget.IsTainted
 	}
 	if p.run.LR != nil {
 		m.LR = p.run.LR(r)

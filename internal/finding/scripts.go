@@ -24,6 +24,12 @@ const (
 	RatesDiffer Kind = "rates_differ"
 )
 
+// The guard of a prepared script's model has intervened.
+const (
+	OutlierUpdate Kind = "outlier_update"
+	LoweredGain   Kind = "lowered_gain"
+)
+
 // UnrecordedValidation puts the run's own best model in doubt, but not the script's files.
 const UnrecordedValidation Kind = "unrecorded_validation"
 
@@ -39,6 +45,10 @@ var scriptRules = ruleGroup{rule{}, map[Kind]rule{
 		"one, and may have overwritten its files: the run's own models are model.safetensors and models/best.safetensors"},
 	UnrecordedValidation: {text: "the run has lost the validation of version {version}, as happens when its leader fails just then, so " +
 		"models/best.safetensors and the best metric may not be the best: use the script's own checkpoint"},
+	OutlierUpdate: {text: "client {client} has sent an update far larger than the others, which weir has left out of the model: " +
+		"if that recurs, check its GPU and its copy of the data"},
+	LoweredGain: {text: "training became unstable at version {version}, so weir has returned to an earlier model, and goes on with " +
+		"a lower gain, which takes longer: a lower learning rate would avoid that"},
 	ScriptCrashed: {text: "the script of client {client} has crashed {count:time}[; in its first crash, it {quote}]"},
 	SamplesDiffer: {
 		text: "the training data of client {client} differs from that of client {reference}, at " +

@@ -144,4 +144,8 @@ const (
 const (
 	// LoggedPlans has the plans of a prepared script's rounds in the log. Without it, each node computes them.
 	LoggedPlans Behaviour = Release0100
+	// GuardedScripts keeps outliers and outdated updates out of a prepared script's model, and undoes an explosion.
+	GuardedScripts Behaviour = Release0100
+	// RuinedRunsFail takes a final loss far above the best one for a divergence.
+	RuinedRunsFail Behaviour = Release0100
 )

@@ -8,6 +8,19 @@ import "math"
 // minOverlappedSteps is the shortest transfer that is hidden. A shorter one costs less than a step from an outdated model.
 const minOverlappedSteps = 0.5
 
+// Versions swing if the mean cosine of SwingVersions steps of the model with their predecessors is below maxSwingCosine.
+// Pure noise around a minimum gives -1/2.
+const (
+	SwingVersions  = 3
+	maxSwingCosine = -0.4
+)
+
+// RecordStepCosines ends the overlap for good when the versions swing. A machine's early steps then undo its own deviation, which
+// the next version undoes too, and with the script's momentum that double correction builds up.
+func (p *Planner) RecordStepCosines(mean float64, count int) {
+	p.HasSwung = p.HasSwung || count >= SwingVersions && mean < maxSwingCosine
+}
+
 // findTransfer returns the time between a machine's update and the next version, in steps of the fastest machine, or 0 if the
 // round does not hide that time. A version waits for the slowest transfer.
 func (r Request) findTransfer(machines []machine) (transfer float64) {

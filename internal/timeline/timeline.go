@@ -46,6 +46,7 @@ type Planner struct {
 	Forecast       Forecast
 	Speed          Speed
 	JudgedRate     JudgedRate // the first that was reported for the newest boundary
+	HasSwung       bool       `json:",omitzero"` // see RecordStepCosines
 }
 
 // Client has the times of one client, in nanoseconds.

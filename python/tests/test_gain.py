@@ -13,13 +13,14 @@ from tiers import full
 
 import weir
 from weir._prepare import step_timer
-from weir._prepare.rate_factor import PRIVATE_FIELDS, RateFactor, has_usual_rate
+from weir._prepare.moments import Moments
+from weir._prepare.rate_factor import PRIVATE_FIELDS, RateFactor, can_raise_rate
 
 
 @pytest.mark.parametrize("form", ["plain", "closure", "named"])
 def test_only_the_step_sees_the_raised_rate(form):
     weight, seen = torch.zeros(1, requires_grad=True), []
-    optimizer = torch.optim.SGD([weight], 0.5)
+    optimizer = torch.optim.Adam([weight], 0.5, betas=(0.0, 0.0), eps=0.0)  # steps of its rate
     assert all(hasattr(optimizer, name) for name in PRIVATE_FIELDS)
 
     def note_rate(*_):
@@ -43,8 +44,30 @@ def test_an_optimiser_without_a_usual_rate_keeps_it():
     weights = [torch.zeros(1, requires_grad=True)]
     adaptive = torch.optim.SGD(weights, 1)
     adaptive.param_groups[0]["lr"] = None
-    assert has_usual_rate(torch.optim.AdamW(weights))
-    assert not any(map(has_usual_rate, (adaptive, torch.optim.Rprop(weights))))
+    assert can_raise_rate(torch.optim.AdamW(weights))
+    assert not any(map(can_raise_rate, (adaptive, torch.optim.Rprop(weights))))
+    assert not can_raise_rate(torch.optim.SGD(weights, 0.1, momentum=0.9))
+
+
+@pytest.mark.parametrize("name", ["Adam", "SGD"])
+def test_a_spike_leaves_the_optimiser_with_its_round(name):
+    weight = torch.zeros(4, requires_grad=True)
+    options = {"momentum": 0.9} if name == "SGD" else {}
+    optimizer = getattr(torch.optim, name)([weight], 0.1, **options)
+    moments = Moments([optimizer])
+
+    def take_steps(gradient, count):
+        before = weight.detach().clone()
+        for _ in range(count):
+            weight.grad = torch.full((4,), gradient)
+            optimizer.step()
+        return (before - weight).mean().item(), moments.measure()
+
+    usual, calm = take_steps(1.0, 20)
+    _, spike = take_steps(1e4, 1)
+    assert spike > 1000 * calm if name == "Adam" else spike is None
+    moments.forget_last_round()
+    assert take_steps(1.0, 20)[0] == pytest.approx(usual, rel=0.5)
 
 
 def test_a_compilation_does_not_spoil_the_time_of_a_step(monkeypatch):
@@ -73,8 +96,9 @@ for step in weir.prepare(model, optimizer).range(400):
 @pytest.mark.parametrize(
     "optimizer, setting, is_raised",
     [
-        ("SGD", "seed=1", True),
-        pytest.param("SGD", "outer.raise_rate=false", False, marks=full),
+        ("Adam", "seed=1", True),
+        ("SGD", "seed=1", False),
+        pytest.param("Adam", "outer.raise_rate=false", False, marks=full),
         pytest.param("Rprop", "seed=1", False, marks=full),
     ],
 )

@@ -175,7 +175,8 @@ func (p *Progress) PrintChoices(choices []kind.ResolvedSetting) {
 func (p *Progress) PrintMethods(cfg config.Config) {
 	switch {
 	case p.ShowsScript && cfg.RaisesRate():
-		p.PrintLine("chosen: the learning rate raised within each step, by up to the measured gain (--set outer.raise_rate=false keeps it)")
+		p.PrintLine("chosen: the learning rate raised within each step, by up to the measured gain, except SGD's " +
+			"(--set outer.raise_rate=false keeps it)")
 	case p.out != nil && !p.ShowsScript:
 		fmt.Fprintf(p.out, "policy: %s\n", ReplaceUnprintable(cfg.DescribeRun().FormatMethods()))
 	}

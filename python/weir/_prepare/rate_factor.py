@@ -6,18 +6,20 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from typing import Any
 
-import torch
-
 PRIVATE_FIELDS = ("_optimizer_step_pre_hooks", "_optimizer_step_post_hooks")
 """The attributes of an optimiser that are not public."""
 
 
-def has_usual_rate(optimizer: Any) -> bool:
-    """Returns whether an optimiser's step is proportional to its `lr`, which it does not adapt."""
-    if isinstance(optimizer, torch.optim.Rprop | torch.optim.LBFGS):
-        return False
-    return not any(
-        group.get("lr") is None or group.get("relative_step") or "d0" in group  # as in Prodigy
+def can_raise_rate(optimizer: Any) -> bool:
+    """Returns whether an optimiser's step is bounded by a multiple of its `lr`, as Adam's is.
+
+    A step that grows with the gradient, as SGD's does, explodes beyond some rate. Optimisers that
+    normalise the gradient have `betas` or `eps`, and some of them adapt their rate themselves.
+    """
+    return all(
+        ("betas" in group or "eps" in group)
+        and group.get("lr") is not None
+        and not (group.get("relative_step") or "d0" in group)  # as in Adafactor and Prodigy
         for group in optimizer.param_groups
     )
 
@@ -29,7 +31,7 @@ class RateFactor:
         self.value = 1.0
         self._raised: list[tuple[dict[str, Any], Any, Any]] = []  # each group, with both rates
         self._hooks: list[tuple[Any, int, int]] = []
-        for optimizer in filter(has_usual_rate, optimizers):
+        for optimizer in filter(can_raise_rate, optimizers):
             before = hooks.enter_context(optimizer.register_step_pre_hook(self._before_step))
             after = hooks.enter_context(optimizer.register_step_post_hook(self._restore_rates))
             self._hooks.append((optimizer, before.id, after.id))

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 import torch
 
 from weir._prepare.early_steps import EarlySteps
+from weir._prepare.moments import Moments
 from weir._prepare.site import Site
 from weir._prepare.state080 import convert_states
 from weir._protocol.notices import UnsupportedError
@@ -95,7 +96,7 @@ class TimelineRequests:
         self.module = site.job.bind_module(model, (), start, site.rules)
         evaluator = Evaluator(site.job.ranks, self.module, model, None, {}, True, 1)
         self.requests = Requests(site.connection, evaluator, site.ending)
-        self.held_weights = HeldWeights()
+        self.held_weights, self.moments = HeldWeights(), Moments(optimizers)
         self.exchange_seconds = self._send_seconds = 0.0
         """The time of the last `send_update`, and of the newest `load` after it."""
         # A simulation has no time to save, and must repeat exactly after any interruption.
@@ -159,6 +160,9 @@ class TimelineRequests:
             self._kept.restore(request.state, request.message.get("retain") or [])
             self._kept.warn_of_replaced_rates("Undo it, or start a new run")
             self.early_steps.expect(request.message)
+            if request.message.get("tainted"):
+                self.early_steps.discard()
+                self.moments.forget_last_round()
         elif not self._has_restored:
             self._kept.restore(request.state, None)
         self._has_restored = True

@@ -18,7 +18,7 @@ from weir._prepare.boundaries import Boundaries
 from weir._prepare.data import SiteBatches, rewind_batches
 from weir._prepare.habits import advise_on_own_model, watch_later_training
 from weir._prepare.placement import Placement
-from weir._prepare.rate_factor import RateFactor, has_usual_rate
+from weir._prepare.rate_factor import RateFactor, can_raise_rate
 from weir._prepare.requests import Request, TimelineRequests
 from weir._prepare.running_statistics import RunningStatistics
 from weir._prepare.schedulers import TimelineSchedulers
@@ -140,7 +140,7 @@ class Timeline:
             self._requests.module, self._requests.exchange.load_version
         )
         self._unnamed_averages = UnnamedAverages(self._requests.module, schedulers.optimizers)
-        fixed = {} if all(map(has_usual_rate, schedulers.optimizers)) else {"fixed_rate": True}
+        fixed = {} if all(map(can_raise_rate, schedulers.optimizers)) else {"fixed_rate": True}
         self._requests.describe({**boundaries.describe(), **data, **fixed}, metrics or {})
         self._site.exit_handler.watch_rounds(self, is_unlimited=True)
         self._site.exit_handler.end_training = self.end_training
@@ -457,6 +457,8 @@ class Timeline:
             "validation_seconds": self._validations.take_seconds() or None,
             "exchange_seconds": self._requests.exchange_seconds or None,
         }
+        if gradient_rms := self._requests.moments.measure():
+            metrics["gradient_rms"] = gradient_rms
         if checksum := batches.first_batches.take_checksum():
             metrics["first_batches"] = checksum
         metrics, self._judged_rate = metrics | self._judged_rate, {}
