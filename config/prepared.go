@@ -46,8 +46,12 @@ func (p Problem) StepFactor() float64 {
 	return cmp.Or(script.StepFactor, 1)
 }
 
-// KeepsBestModel reports whether the run saves its best model. A prepared script's first metric chooses it by default.
-func (c *Config) KeepsBestModel() bool { return c.Checkpoint.Best != "" || c.Problem.IsPrepared() }
+// KeepsBestModel reports whether the run saves its best model. A program's first metric with a direction chooses it by
+// default, unless that choice would spend privacy.
+func (c *Config) KeepsBestModel() bool {
+	_, isProgram := c.Problem.Config.(program.Config)
+	return c.Checkpoint.Best != "" || c.Problem.IsPrepared() || isProgram && !c.Privacy.Enabled()
+}
 
 // derivePreparedDefaults leaves the length of the run, of its rounds and between its evaluations to the script.
 func (c *Config) derivePreparedDefaults(d impliedDefaults) {

@@ -39,7 +39,7 @@ func (k *modelCheckpointer[T]) reset(rec *record.Run, s *replica.State[T], setti
 			k.copier.requireLocked(m)
 		}
 	}
-	if settings.Best != "" && s.Journal.AwaitsNewest() {
+	if s.KeepsBestModel() && s.Journal.AwaitsNewest() {
 		k.retainCandidate(s.Model, s.Model.Newest())
 	}
 	return k.saveBest(rec, s, nil)

@@ -267,10 +267,11 @@ func (s *swarmLab) checkResults(r *record.Loaded, files map[string]string) error
 		if s.cfg.Evaluate.By == "clients" && len(v.Metrics) > 0 && rows == 0 {
 			return fmt.Errorf("results: clients.csv lacks version %d", v.Version)
 		}
+		missing, _ := v.Metrics.Get(record.MissingClients)
 		mayBePartial := !s.plan.IsPlanned || !aggregate.Rounds(s.cfg.Aggregate.Policy) || v.Version+2 > r.Summary.Versions
 		if rows > 0 && rows < strings.Count(files["clients.csv"], "\n0,") && s.cfg.Clients.Maximum == 0 &&
 			!s.cfg.Problem.IsPrepared() && // its scripts all validate on the same data
-			(!mayBePartial || !strings.Contains(fmt.Sprint(r.Summary.Warnings), "evaluations lack")) {
+			(!mayBePartial || missing == 0 && !s.hasRetired) {
 			return fmt.Errorf("results: only %d clients have evaluated version %d; warnings: %s", rows, v.Version, r.Summary.Warnings)
 		}
 	}

@@ -137,7 +137,7 @@ func (s *swarmLab) checkBestIsComplete(summary *record.Summary, files map[string
 		hasComplete = hasComplete || countRows(version+1) == s.cfg.Clients.Count
 	}
 	isProvisional := !hasComplete && strings.Contains(warnings, "the best model is that of the other sites' data")
-	isShared := best.Metric != markMetric && strings.Contains(warnings, "evaluations lack some clients")
+	isShared := best.Metric != markMetric && hasComplete
 	rows := countRows(best.Version)
 	isScripts := s.cfg.Problem.IsPrepared() && rows > 0 // they all validate on the same data, so one is enough
 	if rows != s.cfg.Clients.Count && !isProvisional && !isShared && !isScripts {

@@ -54,6 +54,8 @@ type Description struct {
 	// OpenMetrics is true if evaluations may also return metrics that Measures lacks. Measures may
 	// then differ between machines.
 	OpenMetrics bool `json:",omitzero"`
+	// HasLooseDirections follows from the run's semantics version: see WithLooseDirections.
+	HasLooseDirections bool `json:"-"`
 	// FrozenDigest identifies the model's frozen parameters, or is empty. A difference is only warned of.
 	FrozenDigest string `json:",omitzero"`
 	// CanOverlap is true if the run has Local.HasAutoOverlap, and the problem follows Round.Overlap.
@@ -282,7 +284,7 @@ func (d *Description) Digest() string {
 	shared.Unweighted = false                                             // equal weights are the same problem, whether declared or assumed
 	shared.Saved, shared.Order, shared.HFConfig = nil, nil, ""            // the form of the model file does not affect training
 	shared.Partition, shared.ClientNames, shared.CodeDigest = "", nil, "" // sites may have programs of their own
-	shared.FrozenDigest, shared.OpenMetrics, shared.DataSample = "", false, nil
+	shared.FrozenDigest, shared.OpenMetrics, shared.HasLooseDirections, shared.DataSample = "", false, false, nil
 	if d.OpenMetrics {
 		shared.Measures = nil
 	}

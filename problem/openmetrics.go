@@ -11,9 +11,39 @@ import (
 // Description.OpenMetrics, a metric that was not declared gets its direction from its name.
 
 var (
-	smallerIsBetterNames = regexp.MustCompile(`(?i)loss|err|mse|mae|perplex|nll|wer$`)
-	largerIsBetterNames  = regexp.MustCompile(`(?i)acc|auc|f1|precision|recall|iou|dice|score|r2|bleu|rouge|pearson|spearman|ndcg|mrr`)
+	smallerIsBetterWords = compileWords(`loss(es)?|logloss|err(or)?s?|r?msl?e|mae|s?mape|perplexity|ppl|nll|[wc]er|bp[bc]|fid|brier`)
+	largerIsBetterWords  = compileWords(`acc|accuracy|accuracies|(roc|pr)?auc|auroc|auprc|f1(score)?|precision|recall|m?iou|dice|scores?|r2|` +
+		`(sacre)?bleu|rouge(l|lsum)?|pearsonr?|spearmanr?|ndcg|mrr|m?ap|exact|em|psnr|ssim|mcc|reward`)
+	lossWords  = compileWords(`loss(es)?`)
+	camelHumps = regexp.MustCompile(`([a-z])([A-Z])`)
+
+	// Runs up to release 0.9.0 find these anywhere in a name.
+	smallerIsBetterParts = regexp.MustCompile(`(?i)loss|err|mse|mae|perplex|nll|wer$`)
+	largerIsBetterParts  = regexp.MustCompile(`(?i)acc|auc|f1|precision|recall|iou|dice|score|r2|bleu|rouge|pearson|spearman|ndcg|mrr`)
 )
+
+// compileWords returns a pattern for whole words, which may be joined to the name of a split, as in valloss.
+func compileWords(words string) *regexp.Regexp {
+	return regexp.MustCompile(`(?i)(^|[^a-z])(val|test|train|eval)?(` + words + `)([^a-z]|$)`)
+}
+
+// hasWord also takes a capital letter for the start of a word.
+func hasWord(words *regexp.Regexp, name string) bool {
+	return words.MatchString(name) || words.MatchString(camelHumps.ReplaceAllString(name, "${1}_$2"))
+}
+
+// IsLoss reports whether a metric's name has the word loss.
+func IsLoss(name string) bool { return hasWord(lossWords, name) }
+
+// WithLooseDirections returns d as runs up to release 0.9.0 read it. d may be nil.
+func (d *Description) WithLooseDirections() *Description {
+	if d == nil || !d.OpenMetrics {
+		return d
+	}
+	loose := *d
+	loose.HasLooseDirections = true
+	return &loose
+}
 
 // findMeasure returns what the problem knows of a metric, and whether it knows anything.
 func (d *Description) findMeasure(name string) (Measure, bool) {
@@ -26,8 +56,11 @@ func (d *Description) findMeasure(name string) (Measure, bool) {
 	if !d.OpenMetrics {
 		return Measure{}, false
 	}
-	isSmaller := smallerIsBetterNames.MatchString(name)
-	return Measure{Name: name, Larger: !isSmaller, Neutral: !isSmaller && !largerIsBetterNames.MatchString(name)}, true
+	isSmaller, isLarger := hasWord(smallerIsBetterWords, name), hasWord(largerIsBetterWords, name)
+	if d.HasLooseDirections {
+		isSmaller, isLarger = smallerIsBetterParts.MatchString(name), largerIsBetterParts.MatchString(name)
+	}
+	return Measure{Name: name, Larger: !isSmaller, Neutral: !isSmaller && !isLarger}, true
 }
 
 // RankMetrics returns the names of the declared metrics. With OpenMetrics, the other reported ones
@@ -55,9 +88,4 @@ func (d *Description) RankMetrics(reported []string) (names []string) {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 	})
 	return append(names, others...)
-}
-
-// IsLoss reports whether a metric's name has the word loss.
-func IsLoss(name string) bool {
-	return slices.Contains(strings.Split(strings.ToLower(name), "_"), "loss")
 }

@@ -20,7 +20,7 @@ type Absences struct {
 	First, Last uint64            // the first and the last of those versions
 	Flushes     uint64            // versions from a buffer that retired or excluded clients left unfilled
 
-	// Evaluations by the clients of a run without own data. A full one has MaxEvaluators clients.
+	// Snapshots up to release 0.9.0 have these counts, which nothing reads.
 	Evaluations, FullEvaluations, MaxEvaluators int
 
 	HasLeftSimulation bool // a run with clients.durations no longer equals its simulation
@@ -58,16 +58,6 @@ func (s *State[T]) recordAbsences(c *ledger.Command, d *ledger.Decision) {
 	}
 	for _, round := range d.Assign {
 		a.endAbsence(round.Client, l.Version())
-	}
-}
-
-func (a *Absences) countEvaluation(clients int) {
-	if clients > a.MaxEvaluators {
-		a.MaxEvaluators, a.FullEvaluations = clients, 0
-	}
-	a.Evaluations++
-	if clients == a.MaxEvaluators {
-		a.FullEvaluations++
 	}
 }
 
@@ -115,14 +105,6 @@ func (j *Journal) listAbsenceFindings(l *ledger.Ledger, p *problem.Description) 
 	hasScripts := p != nil && p.WantsFinalModel
 	if away := j.Absences.FirstMissed; len(away) > 0 && hasScripts {
 		addAtSites(finding.New(finding.AbsentScripts, nil), slices.Sorted(maps.Keys(away)))
-	}
-	partial := j.Coverage.Counted
-	if j.Coverage.Partial == 0 { // otherwise those have a finding of their own
-		partial = max(partial, a.Evaluations-a.FullEvaluations)
-	}
-	if partial > 0 {
-		evidence := finding.Evidence{"count": partial, "evaluations": max(a.Evaluations, j.Coverage.Total)}
-		all = append(all, finding.New(finding.CountedPartialEvaluations, evidence))
 	}
 	if a.Flushes > 0 {
 		all = append(all, finding.New(finding.UnfilledBuffers, finding.Evidence{"count": a.Flushes, "versions": l.Version()}))

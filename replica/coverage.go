@@ -18,7 +18,7 @@ type evaluationUse int
 
 const (
 	decidesAll     evaluationUse = iota // the best model, stop.target and stop.patience
-	decidesBest                         // a provisional best model and stop.patience, until an evaluation is complete
+	decidesBest                         // a provisional best model, until an evaluation is complete; up to 0.9.0 also stop.patience
 	decidesNothing                      // it is only recorded
 )
 
@@ -101,17 +101,22 @@ func (r *Run[T]) judgeCoverage(version uint64) evaluationUse {
 	// So far, every evaluation has lacked a client, and some have counted on the evidence of fewer clients than this one has.
 	testsAssumption := c.Counted > 0 && c.Counted+c.Partial == c.Total-1 && len(c.Latest) > c.MaxCompared
 	doesDataDiffer := !isCompared || c.Latest != nil && c.compareClients(r.earlyStoppingMetric(), r.config.Stop.Target.Metric)
-	if r.haveEvaluatorsChanged(version) && (doesDataDiffer || r.config.Clients.Maximum > 0) {
+	haveEvaluatorsChanged := r.haveEvaluatorsChanged(version)
+	if haveEvaluatorsChanged && (doesDataDiffer || r.config.Clients.Maximum > 0) {
 		r.restartBest()
 	}
 	if testsAssumption && doesDataDiffer {
 		r.restartBest()
 		c.HasDecidedAll = false
 	}
-	if c.Missing > 0 && doesDataDiffer {
+	// Nothing is known of a client's data until it has evaluated a trained model together with the others.
+	needsProof := semantics.Has(r.Ledger.Rules(), semantics.ProvenTestSets)
+	if needsProof && haveEvaluatorsChanged && r.config.Clients.Maximum > 0 {
+		c.HasDecidedAll = false
+	}
+	if c.Missing > 0 && (doesDataDiffer || needsProof && !c.HasDecidedAll) {
 		c.Partial++
-		// A site that never joins would leave the run without a best model. Both that and stop.patience compare
-		// evaluations only with each other, while a target is a value for all data.
+		// A site that never joins would leave the run without a best model.
 		c.IsBestProvisional = isCompared && !c.HasDecidedAll
 		r.Journal.raiseFinding(c.checkStop(&r.config.Stop))
 		if c.IsBestProvisional {
@@ -122,7 +127,7 @@ func (r *Run[T]) judgeCoverage(version uint64) evaluationUse {
 	if c.Missing > 0 {
 		c.Counted++
 	}
-	if c.IsBestProvisional {
+	if c.IsBestProvisional && (doesDataDiffer || !needsProof) {
 		r.restartBest()
 	}
 	c.HasDecidedAll, c.IsBestProvisional = isCompared && version > 0, false
@@ -138,7 +143,7 @@ func (c *Coverage) checkStop(stop *config.Stop) (none finding.Finding) {
 	case c.Partial != minPartialEvaluationsToWarn:
 	case stop.Target.Metric != "":
 		return finding.New(finding.StopNeedsClient, nil).About("stop.target")
-	case stop.Patience > 0 && !c.IsBestProvisional:
+	case stop.Patience > 0:
 		return finding.New(finding.StopNeedsClient, nil).About("stop.patience")
 	}
 	return none

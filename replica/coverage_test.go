@@ -68,14 +68,20 @@ func TestWhatAPartialEvaluationDecides(t *testing.T) {
 		warning string
 	}{
 		{"a shared test set, and a site that never joins", ledger.NewestRules, []evaluationStep{
+			{losses(9, 9), false, 0, false}, {losses(5, 5.001), false, 1, false}, {losses(6), false, 1, false},
+		}, "[]", "3 of 3 evaluations lack a site"},
+		{"the same under the rules of 0.9.0", semantics.Release090, []evaluationStep{
 			{losses(9, 9), false, 0, false}, {losses(5, 5.001), false, 1, true}, {losses(6), false, 1, true},
-		}, "[]", "3 of 3 evaluations lack some clients"},
+		}, "[]", ""},
+		{"a shared test set, and a site that joins late and leaves", ledger.NewestRules, []evaluationStep{
+			{losses(9, 9, 9), false, 0, false}, {losses(2), false, 1, false}, {losses(3, 3, 3), false, 1, true}, {losses(1), false, 3, true},
+		}, "[]", "1 of 4 evaluations lack a site"},
 		{"the same under the rules of 0.7.0", semantics.Release070, []evaluationStep{
 			{losses(9, 9), false, -1, false}, {losses(5, 5), false, -1, false},
 		}, "[]", "2 of 2 evaluations lack a site"},
 		{"a shared test set, and a retired site", ledger.NewestRules, []evaluationStep{
 			{losses(9, 9, 9), false, 0, false}, {losses(1, 1, 1), false, 1, true}, {losses(7, 7), true, 1, true},
-		}, "[]", "1 of 3 evaluations lack some clients"},
+		}, "[]", ""},
 		{"other data, and a site that is away", ledger.NewestRules, []evaluationStep{
 			{losses(9, 9, 9), false, 0, false},
 			{losses(2, 2, 8), false, 1, true},
@@ -89,8 +95,8 @@ func TestWhatAPartialEvaluationDecides(t *testing.T) {
 			{losses(8, 9), false, 0, false}, {losses(2, 3), false, 1, false}, {losses(2, 3, 9), false, 2, true},
 		}, "[1]", "kept as models/1.safetensors"},
 		{"one site gives no evidence, until another joins", ledger.NewestRules, []evaluationStep{
-			{losses(9), false, 0, false}, {losses(1), false, 1, true}, {losses(1, 5, 9), false, 2, true}, {losses(0), false, 2, false},
-		}, "[1]", "2 of 4 evaluations lack some clients"},
+			{losses(9), false, 0, false}, {losses(1), false, 1, false}, {losses(1, 5, 9), false, 2, true}, {losses(0), false, 2, false},
+		}, "[1]", "3 of 4 evaluations lack a site"},
 		{"other data, and a retired site", ledger.NewestRules, []evaluationStep{
 			{losses(7, 8, 9), false, 0, false}, {losses(1, 2, 3), false, 1, true}, {losses(7, 8), true, 2, true},
 		}, "[1]", "kept as models/1.safetensors"},
@@ -108,26 +114,22 @@ func TestWhatAPartialEvaluationDecides(t *testing.T) {
 	}
 }
 
-func TestPatienceEndsARunWhoseThirdSiteNeverJoins(t *testing.T) {
-	steps := []evaluationStep{{losses: []float64{8, 9}}, {losses: []float64{2, 3}, best: 1}}
-	r := playEvaluations(t, ledger.NewestRules, steps, "stop.patience=1")
-	worse, worst := problem.Metrics{{Name: "loss", Value: 5}}, problem.Metrics{{Name: "loss", Value: 6}}
-	if err := r.Validated(2, []problem.Own{{Client: 0, Samples: 5, Metrics: worse}, {Client: 1, Samples: 5, Metrics: worst}}); err != nil {
-		t.Fatal(err)
-	}
-	if next, err := r.Evaluated(2, worse, 0); err != nil || next.Kind != ledger.Stop {
-		t.Errorf("after a worse evaluation: %v, %v", next.Kind, err)
+func TestPatienceWaitsForASiteThatHasNotJoined(t *testing.T) {
+	for rules, want := range map[ledger.Rules]ledger.Kind{ledger.NewestRules: 0, semantics.Release090: ledger.Stop} {
+		steps := []evaluationStep{{losses: []float64{8, 9}}, {losses: []float64{2, 3}, best: 1}}
+		r := playEvaluations(t, rules, steps, "stop.patience=1")
+		worse, worst := problem.Metrics{{Name: "loss", Value: 5}}, problem.Metrics{{Name: "loss", Value: 6}}
+		if err := r.Validated(2, []problem.Own{{Client: 0, Samples: 5, Metrics: worse}, {Client: 1, Samples: 5, Metrics: worst}}); err != nil {
+			t.Fatal(err)
+		}
+		if next, err := r.Evaluated(2, worse, 0); err != nil || next.Kind != want {
+			t.Errorf("rules %d, after a worse evaluation: %v, %v", rules, next.Kind, err)
+		}
 	}
 }
 
-func TestOwnDataKeepsOneSiteFromReachingTheTarget(t *testing.T) {
-	r := playEvaluations(t, ledger.NewestRules, []evaluationStep{
-		{losses: []float64{8}}, {losses: []float64{2}, best: 1, decides: true},
-	})
-	warnings := finalCheck{&r.config, r.Ledger, r.Journal, r.Problem, &record.Summary{}}.listFindings()
-	if !strings.Contains(fmt.Sprint(warnings), "set clients.own_data: true") {
-		t.Errorf("no warning names the key: %q", warnings)
-	}
+func TestOneSiteDoesNotReachTheTarget(t *testing.T) {
+	playEvaluations(t, ledger.NewestRules, []evaluationStep{{losses: []float64{8}}, {losses: []float64{2}, best: 1}})
 	playEvaluations(t, ledger.NewestRules, []evaluationStep{
 		{losses: []float64{8}, best: -1}, {losses: []float64{2}, best: -1}, {losses: []float64{2, 9, 9}, best: 2, decides: true},
 	}, "clients.own_data=true")

@@ -83,7 +83,7 @@ func (c finalCheck) listFindings() []finding.Finding {
 		all = append(all, c.checkLearning()...)
 	}
 	if c.problem != nil && c.problem.OpenMetrics {
-		all = append(all, diagnose.CheckNamedMetrics(c.config, s), diagnose.CheckMetricDirection(c.config, s))
+		all = append(all, diagnose.CheckNamedMetrics(c.config, s))
 	}
 	applied := c.config.ForModel(s.Parameters)
 	all = append(all, clients.CheckUnusedRounds(), diagnose.CheckDownloadSize(&applied, s.Bytes), diagnose.CheckDownloadLag(c.config, s))

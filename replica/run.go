@@ -37,6 +37,9 @@ type Run[T vec.Float] struct {
 // NewRun returns a run before its first command, with the initial model start. ledgerConfig is
 // c.Ledger(), possibly modified by the caller. rows may be nil.
 func NewRun[T vec.Float](c config.Config, ledgerConfig ledger.Config, p *problem.Description, start []T, rows Rows) (*Run[T], error) {
+	if !semantics.Has(ledgerConfig.Rules, semantics.DirectionsByWords) {
+		p = p.WithLooseDirections()
+	}
 	c.Compress.Means = p.Means()
 	ledgerConfig.SizedLater = p != nil && p.SizedLater
 	ledgerConfig.Stop = withTargetDirection(c, ledgerConfig.Stop, p)
@@ -143,11 +146,14 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 	if r.Journal.Diverged() != "" {
 		return ledger.Command{Kind: ledger.Stop, Time: now, Why: ending.Diverged}, nil
 	}
+	if why := r.checkDirections(version, metrics); why != "" {
+		return ledger.Command{Kind: ledger.Stop, Time: now, Why: Failure(why)}, nil
+	}
 	if j := r.Journal; !j.Watch.HasFallen && !ownsBlocks(&r.config) {
 		name := r.earlyStoppingMetric()
 		j.Watch.HasFallen = j.raiseFinding(diagnose.CheckFall(&r.config, name, j.Metrics[name], version))
 	}
-	if use == decidesNothing {
+	if use == decidesNothing || use == decidesBest && semantics.Has(r.Ledger.Rules(), semantics.ProvenTestSets) {
 		return ledger.Command{}, nil
 	}
 	if patience := r.config.Stop.Patience; patience > 0 {
@@ -166,9 +172,6 @@ func (r *Run[T]) Evaluated(version uint64, metrics problem.Metrics, now int64) (
 func (r *Run[T]) Validated(version uint64, all []problem.Own) error {
 	if r.tracksCoverage() {
 		r.Journal.Coverage.Pending = all
-	}
-	if !r.evaluatesOwnData() && r.config.Clients.Maximum == 0 && !r.config.Problem.IsPrepared() {
-		r.Journal.Absences.countEvaluation(len(all))
 	}
 	if r.config.Problem.IsPrepared() && !r.Journal.Findings.Has(finding.MetricsDiffer) {
 		r.Journal.raiseFinding(checkAgreement(version, all, r.config.Checkpoint.Best))
@@ -212,14 +215,20 @@ func (r *Run[T]) KeepsVersion(version uint64) bool {
 	return every > 0 && version > 0 && version%uint64(every) == 0
 }
 
-// Best returns the best version so far by the metric checkpoint.best, or false if there is none.
+// KeepsBestModel reports whether the run saves the version that Best returns.
+func (r *Run[T]) KeepsBestModel() bool { return r.config.KeepsBestModel() }
+
+// Best returns the best version so far by checkpoint.best or else the first metric with a direction, or false if there is none.
 func (r *Run[T]) Best() (record.Kept, bool) {
 	name := r.config.Checkpoint.Best
-	if r.config.Problem.IsPrepared() {
+	if r.config.Problem.IsPrepared() || r.KeepsBestModel() && semantics.Has(r.Ledger.Rules(), semantics.BestByDefault) {
 		name = r.earlyStoppingMetric()
 	}
 	series := r.Journal.Metrics[name]
 	if name == "" || series == nil || series.LastPartial > 0 && math.IsNaN(series.Best) {
+		return record.Kept{}, false
+	}
+	if series.Neutral && !r.Problem.HasLooseDirections {
 		return record.Kept{}, false
 	}
 	return record.Kept{Version: series.BestAt, Metric: name, Value: series.Best}, true

@@ -75,10 +75,10 @@ func (s script) measureWorstLoss(steps int) (worst float64) {
 	return worst
 }
 
-// findHighestRate returns the highest rate, within a quarter, with which the script alone reliably removes most of its loss.
+// findHighestRate returns the highest rate, within a quarter, with which the script alone reliably removes 90% of its loss.
 func (s script) findHighestRate() float64 {
 	p := s.open(1)
-	target := s.Noise*s.Noise + (p.measureLoss(p.start)-s.Noise*s.Noise)/4
+	target := s.Noise*s.Noise + (p.measureLoss(p.start)-s.Noise*s.Noise)/10
 	for p.Rate = 2; p.Rate > 1e-3; p.Rate /= 1.25 {
 		isBad := func(seed uint64) bool { return !(p.trainAlone(s.Steps, seed) < target) }
 		if !slices.ContainsFunc([]uint64{0, 1, 2, 3, 4, 5, 6, 7}, isBad) {
@@ -252,7 +252,8 @@ func TestOlderRulesHaveNoGuard(t *testing.T) {
 // The guard's state and the good version are part of a checkpoint.
 func TestAGuardedRunResumesExactly(t *testing.T) {
 	p := newLinearPlan(8)
-	p.Rate, p.Noise, p.Schedule, p.AcceptsRaisedRate, p.Gradient, p.FaultAt = 0.15, 0.3, "constant", true, 1e4, 100
+	p.Rate, p.Noise, p.Schedule, p.AcceptsRaisedRate = 0.15, 0.3, "constant", true
+	p.Gradient, p.FaultAt, p.IsFaultLasting = 1e4, 500, true // a single fault would recur in each process
 	want, _, err := p.run(t)
 	if err != nil || !hasFinding(want, finding.LoweredGain) {
 		t.Fatal(err, want.Warnings)

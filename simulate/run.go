@@ -130,6 +130,9 @@ func (r *run[T]) finishRun() error {
 	if why := r.replica.FindZeroWeightsFailure(); err == nil && why != "" {
 		err = errors.New(why)
 	}
+	if why := replica.Failed(r.replica.Ledger.Stopped()); err == nil && why != "" {
+		err = errors.New(why)
+	}
 	if err == nil {
 		r.saveEnd()
 	}

@@ -128,7 +128,7 @@ func (s *stateStore) saveFinalStates() (err error) {
 		return nil
 	}
 	s.savePeriodicStates(s.leader.heartbeat.Version)
-	if s.run.Evaluate.By == "clients" || s.run.Checkpoint.Best != "" {
+	if s.run.Evaluate.By == "clients" || s.run.KeepsBestModel() {
 		s.writes.Wait()
 		states = s.saveStatesOncePerVersion(s.leader.heartbeat.Version, states)
 		s.prune(s.leader.heartbeat.Best, s.leader.heartbeat.Evaluated)

@@ -166,17 +166,3 @@ func TestASiteDisclosesNoText(t *testing.T) {
 		}
 	}
 }
-
-func TestAMetricOfUnknownDirectionIsNamedIfItDecides(t *testing.T) {
-	s := &record.Summary{Measures: []string{"ppl", "loss"}, Metrics: map[string]record.Metric{"ppl": {Neutral: true}, "loss": {}}}
-	for _, c := range []struct {
-		best, target string
-		isFound      bool
-	}{{"", "", false}, {"loss", "loss", false}, {"ppl", "", true}, {"loss", "ppl", true}} {
-		cfg := config.Default()
-		cfg.Checkpoint.Best, cfg.Stop.Target.Metric = c.best, c.target
-		if f := CheckMetricDirection(&cfg, s); (f.Kind == finding.UnknownDirection) != c.isFound {
-			t.Errorf("%+v: %q", c, f.Kind)
-		}
-	}
-}

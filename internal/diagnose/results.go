@@ -84,20 +84,6 @@ func CheckNamedMetrics(c *config.Config, s *record.Summary) (none finding.Findin
 	return none
 }
 
-// CheckMetricDirection finds a metric that chooses the best model or ends the run, although nothing says which way it improves.
-func CheckMetricDirection(c *config.Config, s *record.Summary) (none finding.Finding) {
-	best := c.Checkpoint.Best
-	if best == "" && c.KeepsBestModel() && len(s.Measures) > 0 {
-		best = s.Measures[0]
-	}
-	for _, name := range []string{best, c.Stop.Target.Metric} {
-		if s.Metrics[name].Neutral {
-			return finding.New(finding.UnknownDirection, nil).About(name)
-		}
-	}
-	return none
-}
-
 // CheckSolePrediction finds a classifier that predicts one class for every sample.
 func CheckSolePrediction(c *classify.Report) (none finding.Finding) {
 	class, isSole := c.SolePrediction()

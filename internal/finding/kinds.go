@@ -50,22 +50,20 @@ const (
 
 // The metrics or the record are incomplete.
 const (
-	NoValidationData          Kind = "no_validation_data"
-	MissingMetrics            Kind = "missing_metrics"
-	UnknownDirection          Kind = "unknown_direction"
-	UnknownMetric             Kind = "unknown_metric"
-	TooManyMetrics            Kind = "too_many_metrics"
-	UnevaluatedModel          Kind = "unevaluated_model"
-	PartialEvaluations        Kind = "partial_evaluations"
-	CountedPartialEvaluations Kind = "counted_partial_evaluations"
-	StopNeedsClient           Kind = "stop_needs_client"
-	RestartedBest             Kind = "restarted_best"
-	MergedScores              Kind = "merged_scores"
-	WithheldCounts            Kind = "withheld_counts"
-	MissingModels             Kind = "missing_models"
-	InterimModel              Kind = "interim_model"
-	Note                      Kind = "note" // the text of a data reader, or of a record up to release 0.7.0
-	Omitted                   Kind = "omitted"
+	NoValidationData   Kind = "no_validation_data"
+	MissingMetrics     Kind = "missing_metrics"
+	UnknownMetric      Kind = "unknown_metric"
+	TooManyMetrics     Kind = "too_many_metrics"
+	UnevaluatedModel   Kind = "unevaluated_model"
+	PartialEvaluations Kind = "partial_evaluations"
+	StopNeedsClient    Kind = "stop_needs_client"
+	RestartedBest      Kind = "restarted_best"
+	MergedScores       Kind = "merged_scores"
+	WithheldCounts     Kind = "withheld_counts"
+	MissingModels      Kind = "missing_models"
+	InterimModel       Kind = "interim_model"
+	Note               Kind = "note" // the text of a data reader, or of a record up to release 0.7.0
+	Omitted            Kind = "omitted"
 )
 
 // A trainer or its worker has found something that concerns the result.

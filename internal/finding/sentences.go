@@ -174,8 +174,6 @@ var rules = joinRules(
 		NoValidationData: {text: "no metrics were computed, because no client has validation data: make validate return its " +
 			"metrics and its sample count"},
 		MissingMetrics: {text: "no evaluation reported these declared metrics: {metrics}"},
-		UnknownDirection: {text: "the run took the largest {name} for the best, although its direction is unknown: if smaller is " +
-			"better, declare that in the script's metrics, or give it a name with loss or error in it"},
 		UnknownMetric:  {text: "the config names the metric {name}, which no evaluation reported: the run has {metrics}"},
 		TooManyMetrics: {text: "rounds report metrics of more than {limit} names: updates.csv has the first ones"},
 		UnevaluatedModel: {text: "no worker has evaluated the final model, version {version}: the reported metrics are from an " +
@@ -183,14 +181,11 @@ var rules = joinRules(
 		PartialEvaluations: {
 			text: "{count} of {evaluations} evaluations lack a site, so they do not count for {loss} ({column} in versions.csv)",
 			phrases: map[string]string{
-				"loss=target": "stop.target, and the best model is that of the other sites' data",
+				"loss=target": "stop.target or stop.patience, and the best model is that of the other sites' data",
 				"loss=all":    "the best model, stop.target or stop.patience",
 			},
 		},
-		CountedPartialEvaluations: {text: "{count} of {evaluations} evaluations lack some clients, so the best and final metrics " +
-			"may not hold for all data; clients.csv lists the clients of each. If their data differs, set clients.own_data: true, " +
-			"with which only complete evaluations count"},
-		StopNeedsClient: {text: "{name} cannot end the run while evaluations lack a client with other data: if a client will not " +
+		StopNeedsClient: {text: "{name} cannot end the run while evaluations lack a client whose data may differ: if a client will not " +
 			"return, use weir nodes retire"},
 		RestartedBest: {text: "the best model started again when other clients began to evaluate; the best until then is " +
 			"kept as {files}"},

@@ -148,4 +148,10 @@ const (
 	GuardedScripts Behaviour = Release0100
 	// RuinedRunsFail takes a final loss far above the best one for a divergence.
 	RuinedRunsFail Behaviour = Release0100
+	// DirectionsByWords takes a metric's direction from whole words of its name, and lets no metric without one decide.
+	DirectionsByWords Behaviour = Release0100
+	// BestByDefault keeps a program's best model without checkpoint.best.
+	BestByDefault Behaviour = Release0100
+	// ProvenTestSets lets a partial evaluation end a run only after all clients have agreed on a trained model.
+	ProvenTestSets Behaviour = Release0100
 )

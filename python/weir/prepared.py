@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dis
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from types import FrameType
 from typing import TYPE_CHECKING, Any
@@ -25,6 +25,7 @@ def prepare(
     *schedulers: Any,
     keep: Sequence[Any] = (),
     ema: Any = None,
+    metrics: Mapping[str, str] | None = None,
 ) -> Loader:
     """Prepares a training loop for `weir run`. Without that command, the script trains as before.
 
@@ -38,6 +39,8 @@ def prepare(
             the data: names of variables of the function that has the loop or of their attributes,
             such as "self.best_loss"; dicts; and objects that can be pickled.
         ema: A moving average of the model that the script updates: a module, or a list of tensors.
+        metrics: Whether reported metrics are better "up" or "down", where their names do not say
+            so. The first one chooses the best model.
 
     Returns:
         The loader to train from.
@@ -50,7 +53,8 @@ def prepare(
     site = Site()  # first, so that weir learns of any error
     from weir._prepare.loop import Loop
 
-    return Loader(loader, Loop(site, model, optimizer, loader, schedulers, keep, ema), optimizer)
+    loop = Loop(site, model, optimizer, loader, schedulers, keep, ema, metrics)
+    return Loader(loader, loop, optimizer)
 
 
 class Loader:

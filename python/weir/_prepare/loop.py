@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import operator
-from collections.abc import Iterator, Sequence, Sized
+from collections.abc import Iterator, Mapping, Sequence, Sized
 from types import FrameType
 from typing import Any
 
@@ -39,8 +39,9 @@ class Loop:
         schedulers: Sequence[Any],
         keep: Sequence[Any],
         ema: Any,
+        metrics: Mapping[str, str] | None,
     ) -> None:
-        self.site, self.loader, self._keep = site, loader, keep
+        self.site, self.loader, self._keep, self._metrics = site, loader, keep, metrics
         self.step = self.batch = 0
         """The numbers that the present batch has in the script alone."""
         self.is_step_told = self.is_batch_told = False
@@ -78,6 +79,7 @@ class Loop:
             self._data,
             keep,
             placement,
+            metrics=self._metrics,
             keeps_variables=bool(self._keep),
             can_skip=can_skip,
         )
