@@ -42,7 +42,8 @@ func (p scriptPlan) load(t *testing.T) config.Config {
 		full := step * planStepSeconds * config.PreparedRoundSteps
 		machines += fmt.Sprintf("- {rounds: [[%g, %g, %g, 0]], outages: [%s]}\n", delay, full, delay, stall)
 	}
-	run := fmt.Sprintf("problem: {kind: script}\nstop: {versions: 10000}\nclients: {count: %d, file: %s}\n", len(p.StepTimes), filepath.Join(dir, "machines.yaml"))
+	run := "problem: {kind: script}\nstop: {versions: 10000}\n"
+	run += fmt.Sprintf("clients: {count: %d, file: %s}\n", len(p.StepTimes), filepath.Join(dir, "machines.yaml"))
 	if p.IsCompressed {
 		run += "compress: {kind: lloyd, feedback: ec, down: {kind: lloyd}}\n"
 	}
@@ -204,7 +205,8 @@ func TestAnExplosionIsUndone(t *testing.T) {
 		p := newLinearPlan(8)
 		p.Rate, p.Noise, p.Schedule, p.Steps, p.AcceptsRaisedRate, p.IsCompressed = 0.15, 0.3, "constant", 2400, true, isCompressed
 		s, all, err := p.run(t)
-		if loss := s.Metrics["val_loss"].Final; err != nil || loss > clearlyWorse*p.measureWorstLoss(p.Steps) || !hasFinding(s, finding.LoweredGain) {
+		loss := s.Metrics["val_loss"].Final
+		if err != nil || loss > clearlyWorse*p.measureWorstLoss(p.Steps) || !hasFinding(s, finding.LoweredGain) {
 			t.Errorf("the loss is %.3g, the error %v, and the warnings %q", loss, err, s.Warnings)
 		}
 		// A linear model would also recover without the return.

@@ -35,7 +35,9 @@ type script struct {
 }
 
 func init() {
-	problem.Kinds.Add(kind.Kind[problem.Config]{Name: "script", Doc: "for tests of the guard", Default: script{}, Uses: []string{"local.overlap"}})
+	problem.Kinds.Add(kind.Kind[problem.Config]{
+		Name: "script", Doc: "for tests of the guard", Default: script{}, Uses: []string{"local.overlap"},
+	})
 }
 
 func (script) Float64() bool               { return false }

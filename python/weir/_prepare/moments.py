@@ -28,7 +28,7 @@ class Moments:
     def _list(self, *names: str) -> Iterator[torch.Tensor]:
         """Leaves out sharded and quantised moments."""
         states = (x for o in self._optimizers for x in o.state.values() if isinstance(x, dict))
-        moments = (state.get(name) for state in states for name in names)
+        moments: Iterator[Any] = (state.get(name) for state in states for name in names)
         return (x for x in moments if type(x) is torch.Tensor and x.is_floating_point())
 
     def measure(self) -> float | None:
