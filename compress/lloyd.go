@@ -41,6 +41,12 @@ func (Lloyd) Code() Code { return Code{lloydCoder[float32]{}, lloydCoder[float64
 
 type lloydCoder[T vec.Float] struct{}
 
+// IsLloyd reports whether the codec compresses the trained parameters with Lloyd.
+func (c *Codec[T]) IsLloyd() bool {
+	_, isLloyd := c.segments[0].coder.(lloydCoder[T])
+	return isLloyd
+}
+
 // alignment keeps each tile within one frame.
 func (lloydCoder[T]) alignment() int { return tileSize }
 

@@ -123,6 +123,9 @@ func (m *Machine[T]) commit(d *Decision) {
 		case outer.Pooled:
 			m.Model.optimiser = o.ForRound(d.Commit.listStepsAndWeights())
 		case outer.Gain:
+			if codec := m.Model.Codec(); codec.IsLloyd() {
+				o = o.ForQuantiser(codec.Contraction())
+			}
 			steps, weights := d.Commit.listStepsAndWeights()
 			m.Model.optimiser = o.ForRound(steps, weights, d.Commit.listNorms(), m.Ledger.PlannedRateFactor())
 			o.LimitAgreement(m.Model.optimiserState.Scalars, m.Ledger.guard.findMinAgreement())

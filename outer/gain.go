@@ -22,6 +22,7 @@ type Gain struct {
 	round      RoundShape
 	square     float64 // the mean squared norm of the updates that have the most steps
 	rateFactor float64 // c, as it was planned
+	hidden     float64 // the share of a small correlation between the updates that their quantization hides
 }
 
 const (
@@ -92,6 +93,24 @@ func (o Gain) ForRound(steps, weights, norms []float64, rateFactor float64) Gain
 	return o
 }
 
+// ForQuantiser returns the optimiser for updates of which a quantizer with error feedback has kept a share of the square.
+// The machines' errors are independent, so they would pass for noise, and the timeline would advance too far.
+func (o Gain) ForQuantiser(contraction float64) Gain {
+	o.hidden = 1 - float64(contraction*contraction)
+	return o
+}
+
+// restoreAgreement returns what the exact updates would have measured. Equal updates have equal errors, so the
+// correction fades as the correlation approaches 1.
+func (o Gain) restoreAgreement(measured float64) float64 {
+	noise := 1 / o.round.Limit
+	correlation := (measured - noise) / (1 - noise)
+	if o.hidden == 0 || !(correlation > 0 && correlation < 1) {
+		return measured
+	}
+	return noise + (measured-noise)/(1-float64(o.hidden*(1-correlation)))
+}
+
 // ReadAgreement returns a from the optimiser's state.
 func (Gain) ReadAgreement(scalars []float64) float64 { return 1 - scalars[0] }
 
@@ -115,7 +134,7 @@ func planGain[T vec.Float](o Gain, s Step[T]) MomentumStep[T] {
 		scale := float64(s.Scale) / o.round.distance
 		if measured := float64(float64(scale*scale)*vec.Norm2(s.Sum)) / o.square; measured >= 0 {
 			// One slow machine's huge update must not hold the gain down for many rounds.
-			s.Scalars[0] += float64(gainCoefficient * (before - min(measured, maxAgreement)))
+			s.Scalars[0] += float64(gainCoefficient * (before - min(o.restoreAgreement(measured), maxAgreement)))
 		}
 	}
 	return planNesterov(Nesterov{LR: 1, Momentum: momentum, Every: 1}, s)
