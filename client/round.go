@@ -119,20 +119,23 @@ type Measures struct {
 
 // Encode appends the frames of a valid round's delta to dst, and advances the feedback memory m.
 func (p *Plan[T]) Encode(r Rules, enc *compress.Encoder[T], dst []byte, m *compress.Memory[T], delta []T) ([]byte, Measures, error) {
-	id, cosine := p.prepareEncoder(r, enc, delta)
+	id, cosine := p.prepareEncoder(r, enc, m, delta)
 	frames, stats, err := enc.Encode(dst, id, m, delta)
 	return frames, Measures{stats, cosine}, err
 }
 
 // EncodeInPlace is Encode for an update that is decoded in this process: compress.Encoder.Make.
 func (p *Plan[T]) EncodeInPlace(r Rules, enc *compress.Encoder[T], u *compress.Update, m *compress.Memory[T], delta []T) (Measures, error) {
-	id, cosine := p.prepareEncoder(r, enc, delta)
+	id, cosine := p.prepareEncoder(r, enc, m, delta)
 	stats, err := enc.Make(u, id, m, delta)
 	return Measures{stats, cosine}, err
 }
 
 // prepareEncoder also measures the cosine, because encoding may modify delta.
-func (p *Plan[T]) prepareEncoder(r Rules, enc *compress.Encoder[T], delta []T) (id compress.ID, cosine float64) {
+func (p *Plan[T]) prepareEncoder(r Rules, enc *compress.Encoder[T], m *compress.Memory[T], delta []T) (id compress.ID, cosine float64) {
+	if p.Round.Budget.IsTainted && m != nil { // error feedback would send the harmful round again
+		m.DropResidual()
+	}
 	enc.Density, enc.Uptake, enc.FirstInFull = p.Density, r.emaCoefficient, r.sendsFirstInFull
 	if r.statisticsAsValues {
 		enc.Base = p.Base.X

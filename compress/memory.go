@@ -133,6 +133,12 @@ func (c *Codec[T]) Return(m *Memory[T], updates ...[]byte) error {
 	return nil
 }
 
+// DropResidual gives up what has not been sent, and the backoff that has followed its refusal.
+func (m *Memory[T]) DropResidual() {
+	clear(m.residual)
+	m.residualNorm, m.backoffLevel = 0, 0
+}
+
 // Restart starts the given feedback epoch and resets the estimate to zero.
 func (m *Memory[T]) Restart(epoch uint32) {
 	clear(m.estimate)

@@ -14,8 +14,7 @@ import (
 const (
 	// An update is an outlier at outlierRatio times the others of its round, and the recent ones.
 	outlierRatio = 16
-	// For its next probationRounds, its client gets only probationRatio times the others: error feedback and the backoff after a
-	// refusal repeat parts of an outlier.
+	// For its next probationRounds, its client gets only probationRatio times the others: a fault of its machine may last.
 	probationRounds, probationRatio = 3, 4
 	// Adam's update hides a spike, which instead makes the root of its second moment spikeRatio times that of all machines.
 	spikeRatio = 8
