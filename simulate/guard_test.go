@@ -181,7 +181,7 @@ func TestAnOutlierIsLeftOutAndNamed(t *testing.T) {
 				count := func(reason string) int {
 					return len(slices.DeleteFunc(slices.Clone(all.updates), func(u record.UpdateRow) bool { return u.Reason != reason }))
 				}
-				if count("round undone") > 2*(machines-1) || !isLasting && count("too large") > 2 { // error feedback repeats a part
+				if count("round undone") > 2*(machines-1) || !isLasting && count("too large") > 1 {
 					t.Errorf("%d updates are undone, and %d too large\n%+v", count("round undone"), count("too large"), p)
 				}
 			}
@@ -285,6 +285,8 @@ func TestOverlapEndsWhenTheVersionsSwing(t *testing.T) {
 		drawScriptPlan(seed).check(t)
 	}
 }
+
+func TestTheRaisedRateEndsWhenTheVersionsSwing(t *testing.T) { drawScriptPlan(77162).check(t) }
 
 func TestASpikeThatAdamHidesIsLeftOut(t *testing.T) {
 	p := newLinearPlan(2)
