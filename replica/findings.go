@@ -69,7 +69,10 @@ func (c finalCheck) listFindings() []finding.Finding {
 	if c.problem != nil && j.Latest != nil {
 		all = append(all, diagnose.CheckDeclaredMetrics(c.config, c.problem, s))
 	}
-	all = append(all, j.Coverage.checkPartial(), j.Membership.checkEarlierBests())
+	all = append(all, j.Coverage.checkPartial())
+	if c.config.Checkpoint.Best != "" || c.config.Problem.IsPrepared() { // otherwise nobody has asked for a best model
+		all = append(all, j.Membership.checkEarlierBests())
+	}
 	if c.config.HasOwnTables() {
 		all = append(all, diagnose.CheckWithheldCounts(j.Coverage.Latest), diagnose.CheckMergedScores(j.latestClassification()))
 	}
