@@ -93,6 +93,9 @@ class Machines(contextlib.ExitStack):
 class Service(Machines):
     """A server, a researcher, and the sites."""
 
+    site_rules = ""
+    """Further lines of each site.yaml."""
+
     def __enter__(self):
         super().__enter__()
         self.callback(self.end_runs)
@@ -106,6 +109,7 @@ class Service(Machines):
             (self.root / site / "site").mkdir()
             (self.root / site / "site" / "site.yaml").write_text(
                 f"from: [{ada}]\nprograms: any\ndatasets: {data}\nenv: {{TABLES: {data}}}\n"
+                + self.site_rules
             )
             self.start(site, "join", self.invite(site))
             wait_for(lambda s=site: re.search(rf"(?m)^{s} .*here", self.run("server", "members")))

@@ -78,7 +78,8 @@ def check_metrics(found, confusion, record, table):
 
 
 @pytest.mark.parametrize("way", [Service, Cluster])
-def test_pooled_metrics_are_those_of_the_joined_data(way, tmp_path):
+def test_pooled_metrics_are_those_of_the_joined_data(way, tmp_path, monkeypatch):
+    monkeypatch.setattr(Service, "site_rules", "leaves: {samples: 1}\n")  # exact bins
     run_weir(tmp_path, "--version")
     tests = {}
     for i, (site, rows) in enumerate(SITES.items()):
