@@ -82,9 +82,7 @@ func (s scriptTimeline[T]) makePlan(assigned []ledger.Assignment) *ScriptPlan {
 	if request.RaisesRate {
 		plan.Budget.RateFactor = r.Ledger.PlannedRateFactor() // a machine that joins an open round gets the factor of the others
 		if request.End == position {
-			if plan.Budget.RateFactor = 1; !planner.HasSwung {
-				plan.Budget.RateFactor = request.FindRateFactor(steps)
-			}
+			plan.Budget.RateFactor = request.FindRateFactor(steps)
 		}
 	}
 	early := s.countEarlySteps(request)

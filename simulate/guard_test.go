@@ -94,9 +94,9 @@ func pickOne[V any](random *rand.Rand, values ...V) V { return values[random.Int
 func drawScriptPlan(seed uint64) (p scriptPlan) {
 	r := rand.New(rand.NewPCG(seed, 146))
 	p.script = script{
-		Seed: seed, Inputs: pickOne(r, 8, 16, 32), Hidden: pickOne(r, 0, 0, 6), Batch: pickOne(r, 4, 8, 16), Steps: pickOne(r, 240, 600, 1200),
-		Epochs: pickOne(r, 1, 3, 6), Noise: pickOne(r, 0.01, 0.1, 0.3), Optimiser: pickOne(r, "sgd", "momentum", "adam", "adam"),
-		Schedule: pickOne(r, "constant", "cosine", "warm-up"),
+		Seed: seed, Inputs: pickOne(r, 8, 16, 32), Hidden: pickOne(r, 0, 0, 6), Batch: pickOne(r, 4, 8, 16),
+		Steps: pickOne(r, 240, 600, 1200), Epochs: pickOne(r, 1, 3, 6), Noise: pickOne(r, 0.01, 0.1, 0.3),
+		Optimiser: pickOne(r, "sgd", "momentum", "adam", "adam"), Schedule: pickOne(r, "constant", "cosine", "warm-up"),
 	}
 	p.Rate = p.findHighestRate() * pickOne(r, 1, 1, 0.5, 0.2, 0.05)
 	p.StepTimes, p.Cost = slices.Repeat([]float64{1}, 2+r.IntN(7)), pickOne(r, 0.02, 0.2, 2, 8)
@@ -285,8 +285,6 @@ func TestOverlapEndsWhenTheVersionsSwing(t *testing.T) {
 		drawScriptPlan(seed).check(t)
 	}
 }
-
-func TestTheRaisedRateEndsWhenTheVersionsSwing(t *testing.T) { drawScriptPlan(77162).check(t) }
 
 func TestASpikeThatAdamHidesIsLeftOut(t *testing.T) {
 	p := newLinearPlan(2)

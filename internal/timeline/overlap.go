@@ -15,8 +15,8 @@ const (
 	maxSwingCosine = -0.4
 )
 
-// RecordStepCosines ends the overlap and the raised rate for good when the versions swing. A machine's early steps then undo its
-// own deviation, which the next version undoes too, and with the script's momentum that double correction builds up.
+// RecordStepCosines ends the overlap for good when the versions swing. A machine's early steps then undo its own deviation, which
+// the next version undoes too, and with the script's momentum that double correction builds up.
 func (p *Planner) RecordStepCosines(mean float64, count int) {
 	p.HasSwung = p.HasSwung || count >= SwingVersions && mean < maxSwingCosine
 }
