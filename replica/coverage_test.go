@@ -74,7 +74,8 @@ func TestWhatAPartialEvaluationDecides(t *testing.T) {
 			{losses(9, 9), false, 0, false}, {losses(5, 5.001), false, 1, true}, {losses(6), false, 1, true},
 		}, "[]", ""},
 		{"a shared test set, and a site that joins late and leaves", ledger.NewestRules, []evaluationStep{
-			{losses(9, 9, 9), false, 0, false}, {losses(2), false, 1, false}, {losses(3, 3, 3), false, 1, true}, {losses(1), false, 3, true},
+			{losses(9, 9, 9), false, 0, false}, {losses(2), false, 1, false}, {losses(3, 3, 3), false, 1, true},
+			{losses(1), false, 3, true},
 		}, "[]", "1 of 4 evaluations lack a site"},
 		{"the same under the rules of 0.7.0", semantics.Release070, []evaluationStep{
 			{losses(9, 9), false, -1, false}, {losses(5, 5), false, -1, false},
@@ -119,7 +120,8 @@ func TestPatienceWaitsForASiteThatHasNotJoined(t *testing.T) {
 		steps := []evaluationStep{{losses: []float64{8, 9}}, {losses: []float64{2, 3}, best: 1}}
 		r := playEvaluations(t, rules, steps, "stop.patience=1")
 		worse, worst := problem.Metrics{{Name: "loss", Value: 5}}, problem.Metrics{{Name: "loss", Value: 6}}
-		if err := r.Validated(2, []problem.Own{{Client: 0, Samples: 5, Metrics: worse}, {Client: 1, Samples: 5, Metrics: worst}}); err != nil {
+		both := []problem.Own{{Client: 0, Samples: 5, Metrics: worse}, {Client: 1, Samples: 5, Metrics: worst}}
+		if err := r.Validated(2, both); err != nil {
 			t.Fatal(err)
 		}
 		if next, err := r.Evaluated(2, worse, 0); err != nil || next.Kind != want {

@@ -31,9 +31,10 @@ func TestOnlyTheSecretAddressOpensANodesPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go http.Serve(tls.NewListener(listener, node.HTTPServerTLS()), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	echo := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, r.URL, " ", node.Users.IsOperatorToken(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")))
-	}))
+	})
+	go http.Serve(tls.NewListener(listener, node.HTTPServerTLS()), echo) //nolint:errcheck // it ends with the listener
 	for url, want := range map[string]string{
 		a.urls[0]: "/ true", a.urls[0] + "/status.json?find=1": "/status.json?find=1 true",
 		strings.Replace(a.urls[0], a.secret, "wrong", 1) + "/": "use the whole address",

@@ -91,7 +91,8 @@ func MakeLinks(dir string) (err error) {
 			listErr = errors.Join(listErr, makeLink(dir, link, func(file string) error { return os.Symlink(l.Symbolic[link], file) }))
 		}
 		for _, raw := range l.RawSymbolic {
-			listErr = errors.Join(listErr, makeLink(dir, string(raw[0]), func(file string) error { return os.Symlink(string(raw[1]), file) }))
+			create := func(file string) error { return os.Symlink(string(raw[1]), file) }
+			listErr = errors.Join(listErr, makeLink(dir, string(raw[0]), create))
 		}
 		err = errors.Join(err, listErr, os.Remove(filepath.Join(dir, name)))
 	}

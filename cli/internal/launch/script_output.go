@@ -156,7 +156,9 @@ func removeReplacedLinks(incoming, dir string) error {
 func ListDeliveredFiles(dir string, s delivery.Script) map[string]int64 {
 	sizes := map[string]int64{}
 	_ = writtenTree{dir: filepath.Join(dir, OutputFolder)}.visitWritten(nil, func(name string, info fs.FileInfo) error { // it has arrived
-		isAdded := slices.ContainsFunc(s.AddedOutput, func(added string) bool { return name == added || strings.HasPrefix(name, added+"/") })
+		isAdded := slices.ContainsFunc(s.AddedOutput, func(added string) bool {
+			return name == added || strings.HasPrefix(name, added+"/")
+		})
 		if !isAdded && !info.IsDir() {
 			sizes[name] = info.Size()
 		}

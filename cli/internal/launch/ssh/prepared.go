@@ -133,7 +133,8 @@ func (s *backend) RunAlone(
 	}
 	err = h.runAfterSetup(ctx, machine, output, h.inDir(command))
 	if undoErr := h.runRemotely(ctx, machine, nil, nil, h.inDir(undo)); undoErr != nil {
-		err = errors.Join(err, fmt.Errorf("%w: when it has ended, run %s in ~/%s on %s: %w", launch.ErrNotUndone, undo, h.Dir, machine, undoErr))
+		err = errors.Join(err, fmt.Errorf("%w: when it has ended, run %s in ~/%s on %s: %w",
+			launch.ErrNotUndone, undo, h.Dir, machine, undoErr))
 	}
 	if err != nil {
 		return nil, nil, err
