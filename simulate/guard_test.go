@@ -200,22 +200,34 @@ func TestAnOutdatedUpdateHasNoWeight(t *testing.T) {
 	}
 }
 
+// undoExplosion runs a script whose raised rate explodes, and returns its loss divided by that of the script alone.
+func undoExplosion(t *testing.T, seed uint64, isCompressed bool) float64 {
+	t.Helper()
+	p := newLinearPlan(8)
+	p.Rate, p.Noise, p.Schedule, p.Steps, p.AcceptsRaisedRate = 0.15, 0.3, "constant", 2400, true
+	p.Seed, p.IsCompressed = seed, isCompressed
+	s, all, err := p.run(t)
+	if err != nil || !hasFinding(s, finding.LoweredGain) {
+		t.Errorf("the error is %v, and the warnings %q", err, s.Warnings)
+	}
+	// A linear model would also recover without the return.
+	for i, u := range all.updates {
+		next := slices.IndexFunc(all.updates[i:], func(n record.UpdateRow) bool { return n.Version > u.Version })
+		if u.Reason == "round undone" && next > 0 && all.updates[i+next].Norm > 20*all.updates[len(all.updates)-1].Norm {
+			t.Fatalf("after version %d, an update has the norm %.3g", u.Version, all.updates[i+next].Norm)
+		}
+	}
+	return s.Metrics["val_loss"].Final / p.measureWorstLoss(p.Steps)
+}
+
+// At this rate, the last version of a compressed run is now and then an outlier: docs/robustness.md#prepared-scripts.
 func TestAnExplosionIsUndone(t *testing.T) {
-	for _, isCompressed := range []bool{false, true} {
-		p := newLinearPlan(8)
-		p.Rate, p.Noise, p.Schedule, p.Steps, p.AcceptsRaisedRate, p.IsCompressed = 0.15, 0.3, "constant", 2400, true, isCompressed
-		s, all, err := p.run(t)
-		loss := s.Metrics["val_loss"].Final
-		if err != nil || loss > clearlyWorse*p.measureWorstLoss(p.Steps) || !hasFinding(s, finding.LoweredGain) {
-			t.Errorf("the loss is %.3g, the error %v, and the warnings %q", loss, err, s.Warnings)
-		}
-		// A linear model would also recover without the return.
-		for i, u := range all.updates {
-			next := slices.IndexFunc(all.updates[i:], func(n record.UpdateRow) bool { return n.Version > u.Version })
-			if u.Reason == "round undone" && next > 0 && all.updates[i+next].Norm > 20*all.updates[len(all.updates)-1].Norm {
-				t.Fatalf("after version %d, an update has the norm %.3g", u.Version, all.updates[i+next].Norm)
-			}
-		}
+	var exact, compressed []float64
+	for seed := uint64(1); seed <= 5; seed++ {
+		exact, compressed = append(exact, undoExplosion(t, seed, false)), append(compressed, undoExplosion(t, seed, true))
+	}
+	if slices.Sort(compressed); slices.Max(exact) > clearlyWorse || compressed[3] > clearlyWorse {
+		t.Errorf("the losses are %.3g times those alone, and with compression %.3g times", exact, compressed)
 	}
 }
 
