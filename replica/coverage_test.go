@@ -74,7 +74,9 @@ func TestWhatAPartialEvaluationDecides(t *testing.T) {
 			{losses(9, 9), false, 0, false}, {losses(5, 5.001), false, 1, true}, {losses(6), false, 1, true},
 		}, "[]", ""},
 		{"a shared test set, and a site that joins late and leaves", ledger.NewestRules, []evaluationStep{
-			{losses(9, 9, 9), false, 0, false}, {losses(2), false, 1, false}, {losses(3, 3, 3), false, 1, true},
+			{losses(9, 9, 9), false, 0, false},
+			{losses(2), false, 1, false},
+			{losses(3, 3, 3), false, 1, true},
 			{losses(1), false, 3, true},
 		}, "[]", "1 of 4 evaluations lack a site"},
 		{"the same under the rules of 0.7.0", semantics.Release070, []evaluationStep{
