@@ -12,8 +12,9 @@ import (
 	"weir/compress"
 )
 
-// twoBitCompression sends about two bits for each parameter, with error feedback in both directions.
-var twoBitCompression = map[string]any{"kind": "lloyd", "feedback": "ec", "down": map[string]any{"kind": "lloyd"}}
+// twoBitCompression sends about two bits for each parameter, with error feedback in both directions. The next round's training
+// corrects a part of the error by itself, so whole feedback would correct it twice: docs/compression.md#with-weir-run.
+var twoBitCompression = map[string]any{"kind": "lloyd", "feedback": "ec", "beta": 0.5, "down": map[string]any{"kind": "lloyd"}}
 
 // sparseCompression is what the user's own keys of compress change. Unlike twoBitCompression, it has a density to set.
 var sparseCompression = map[string]any{

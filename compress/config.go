@@ -55,6 +55,15 @@ func (c Config) Versions() Config {
 	return Config{Compressor: c.Down.Compressor, Feedback: None{}, Down: Down{Compressor: Identity{}}, Means: c.Means}
 }
 
+// FindDownBeta returns the share of a version's compression error that the exact model keeps. Clients train on the published
+// model, and so correct that error too. Under lloyd, the two corrections are kept from adding up by the decay of the uplink's.
+func (c Config) FindDownBeta() float64 {
+	if f, isEC := c.Feedback.(EC); isEC && c.Down.Compressor == (Lloyd{}) && !c.Down.Format.RoundsVersions() {
+		return f.Beta
+	}
+	return 1
+}
+
 // Lossless reports whether updates are uncompressed, that is, whether the compressor is identity.
 func (c Config) Lossless() bool { return c.Compressor == Identity{} }
 

@@ -9,6 +9,7 @@ import (
 // downlink holds the state for sending versions to clients as compressed differences.
 type downlink[T vec.Float] struct {
 	exactModel []T // the server's exact model x, which the published x^ approximates; nil if compression is lossless
+	beta       T   // see compress.Config.FindDownBeta
 	frames     []byte
 
 	encoding encodingPass[T]

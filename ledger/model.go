@@ -114,7 +114,7 @@ func NewModel[T vec.Float](c compress.Config, seed uint64, optimiser outer.Optim
 	}
 	m.downlink = new(downlink[T])
 	if !c.Down.IsLossless() {
-		m.downlink.exactModel = vec.Clone(start)
+		m.downlink.exactModel, m.downlink.beta = vec.Clone(start), T(c.FindDownBeta())
 	}
 	return m, nil
 }

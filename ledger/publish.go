@@ -141,5 +141,11 @@ func (p *decodingPass[T]) decodeFrame(m *Model[T], l *lane[T]) {
 			vec.Sub(step[lo:hi], tile, p.last[lo:hi])
 		}
 		copy(p.next[lo:hi], tile)
+		if d := m.downlink; d.beta < 1 { // x = x^ + beta (x - x^)
+			exact := d.exactModel[lo:hi]
+			vec.Sub(exact, exact, tile)
+			vec.Scale(exact, d.beta)
+			vec.Axpy(exact, 1, tile)
+		}
 	}
 }

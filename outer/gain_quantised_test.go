@@ -14,7 +14,7 @@ func measureGain(t *testing.T, compressor compress.Compressor, correlation float
 	t.Helper()
 	const dim, machines = 8192, 4
 	cfg := compress.DefaultConfig()
-	cfg.Compressor, cfg.Feedback = compressor, compress.EC{Beta: 1}
+	cfg.Compressor, cfg.Feedback = compressor, compress.EC{Beta: 0.5}
 	codec, err := compress.NewCodec[float64](cfg, dim, 1)
 	if err != nil {
 		t.Fatal(err)

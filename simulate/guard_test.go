@@ -45,7 +45,7 @@ func (p scriptPlan) load(t *testing.T) config.Config {
 	run := "problem: {kind: script}\nstop: {versions: 10000}\n"
 	run += fmt.Sprintf("clients: {count: %d, file: %s}\n", len(p.StepTimes), filepath.Join(dir, "machines.yaml"))
 	if p.IsCompressed {
-		run += "compress: {kind: lloyd, feedback: ec, down: {kind: lloyd}}\n"
+		run += "compress: {kind: lloyd, feedback: ec, beta: 0.5, down: {kind: lloyd}}\n"
 	}
 	for name, text := range map[string]string{"machines.yaml": machines, "run.yaml": run} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -115,6 +115,7 @@ func drawScriptPlan(seed uint64) (p scriptPlan) {
 		p.StallFrom = float64(p.FaultAt) / 4
 		p.StallTo = p.StallFrom + float64(p.Steps)*pickOne(r, 0.1, 0.5, 1)
 	}
+	p.IsCompressed = r.IntN(2) == 0
 	return p
 }
 
@@ -220,13 +221,12 @@ func undoExplosion(t *testing.T, seed uint64, isCompressed bool) float64 {
 	return s.Metrics["val_loss"].Final / p.measureWorstLoss(p.Steps)
 }
 
-// At this rate, the last version of a compressed run is now and then an outlier: docs/robustness.md#prepared-scripts.
 func TestAnExplosionIsUndone(t *testing.T) {
 	var exact, compressed []float64
 	for seed := uint64(1); seed <= 5; seed++ {
 		exact, compressed = append(exact, undoExplosion(t, seed, false)), append(compressed, undoExplosion(t, seed, true))
 	}
-	if slices.Sort(compressed); slices.Max(exact) > clearlyWorse || compressed[3] > clearlyWorse {
+	if max(slices.Max(exact), slices.Max(compressed)) > clearlyWorse {
 		t.Errorf("the losses are %.3g times those alone, and with compression %.3g times", exact, compressed)
 	}
 }
@@ -294,7 +294,18 @@ func TestAGuardedRunResumesExactly(t *testing.T) {
 // With a half round of overlap, these scripts' momentum builds up an oscillation.
 func TestOverlapEndsWhenTheVersionsSwing(t *testing.T) {
 	for _, seed := range []uint64{1267, 1301, 1389} {
-		drawScriptPlan(seed).check(t)
+		p := drawScriptPlan(seed)
+		p.IsCompressed = false
+		p.check(t)
+	}
+}
+
+// With whole error feedback in either direction, these scripts end at many times their loss.
+func TestTheCodecsErrorIsNotCorrectedTwice(t *testing.T) {
+	for _, seed := range []uint64{78028, 78033, 78073, 78110} {
+		p := drawScriptPlan(seed)
+		p.IsCompressed = true
+		p.check(t)
 	}
 }
 
