@@ -2,6 +2,15 @@
 
 package cli
 
-import "syscall"
+import (
+	"fmt"
+	"os"
+	"syscall"
+)
 
-func umask(mask int) { syscall.Umask(mask) }
+// umask leaves the user's own mask in WEIR_UMASK, for the files of a prepared script.
+func umask(mask int) {
+	if own := syscall.Umask(mask); os.Getenv("WEIR_UMASK") == "" {
+		_ = os.Setenv("WEIR_UMASK", fmt.Sprintf("%04o", own)) // the name is valid
+	}
+}

@@ -63,4 +63,5 @@ __all__ = [
 _read_files.watch_reads()
 _outside_files.keep_outside_files()
 _startup.mark_import()
+_startup.restore_umask()
 _startup.seed_script()

@@ -28,6 +28,13 @@ def is_main_machine() -> bool:
     return os.environ.get("WEIR_MACHINE", "0") == "0" and not os.environ.get("WEIR_TRIAL")
 
 
+def restore_umask() -> None:
+    """Gives a prepared script's files the modes that they have alone. weir's own are private."""
+    if "WEIR_MACHINE" in os.environ:
+        with contextlib.suppress(KeyError, ValueError):
+            os.umask(int(os.environ.pop("WEIR_UMASK"), 8))
+
+
 def mark_import() -> None:
     """Tells weir that this script knows it, and may load for as long as it needs."""
     if "WEIR_MACHINE" in os.environ and "WEIR_SHARED_SEED" in os.environ:

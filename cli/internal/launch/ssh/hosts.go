@@ -119,8 +119,9 @@ func (h *Hosts) newRemoteInput(ctx context.Context, machine, command string) *in
 	return &input{write: func(w io.Writer) error { return h.runRemotely(ctx, machine, nil, w, h.inDir(command)) }}
 }
 
+// inDir makes the files of a command private. A prepared script returns to the login's umask for its own.
 func (h *Hosts) inDir(command string) string {
-	return "cd " + h.Dir + " || exit; umask 077; " + command
+	return "cd " + h.Dir + " || exit; export WEIR_UMASK=$(umask); umask 077; " + command
 }
 
 // buildSSHArgs bounds the wait for a machine that is gone, also in the middle of a command.
