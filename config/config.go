@@ -105,7 +105,7 @@ type Evaluate struct {
 // Checkpoint configures which models a run saves besides the final one, and how often a simulation
 // saves its state for resuming. A cluster resumes from its raft log instead.
 type Checkpoint struct {
-	Best  string `yaml:"best" example:"test_accuracy" doc:"best-model checkpoint: the metric that selects the model saved as models/best.safetensors; by default a program's first metric with a direction"`
+	Best  string `yaml:"best" example:"test_accuracy" doc:"best-model checkpoint: the metric that selects the model saved as models/best.safetensors; by default the first metric with a direction"`
 	Every Saving `yaml:"every" doc:"checkpoint interval: a number such as 50 saves the model every 50 versions; a wall-clock time such as 2s saves the state for --resume, less often if saving takes over 1% of the time; 0 is never"`
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"weir/aggregate"
+	"weir/problem/none"
 	"weir/problem/program"
 	"weir/selection"
 )
@@ -46,11 +47,11 @@ func (p Problem) StepFactor() float64 {
 	return cmp.Or(script.StepFactor, 1)
 }
 
-// KeepsBestModel reports whether the run saves its best model. A program's first metric with a direction chooses it by
-// default, unless that choice would spend privacy.
+// KeepsBestModel reports whether the run saves its best model. A private run evaluates only on public data, so that choice
+// spends no privacy.
 func (c *Config) KeepsBestModel() bool {
-	_, isProgram := c.Problem.Config.(program.Config)
-	return c.Checkpoint.Best != "" || c.Problem.IsPrepared() || isProgram && !c.Privacy.Enabled()
+	_, lacksMetrics := c.Problem.Config.(none.Config)
+	return c.Privacy.AllowsEvaluation() && !lacksMetrics
 }
 
 // derivePreparedDefaults leaves the length of the run, of its rounds and between its evaluations to the script.
