@@ -328,6 +328,8 @@ func (t *taskScheduler[T]) mergeEvaluationResults(ctx context.Context) error {
 	}
 	if isComplete {
 		counts = problem.PoolCounts(perClient)
+	} else if !t.cfg.Run.Clients.OwnData { // the clients that are not listed would pass for missing
+		perClient = nil
 	}
 	return t.finishEvaluation(ctx, sum.Mean(), counts, perClient)
 }

@@ -154,10 +154,11 @@ func (r *Run[T]) evaluatesOwnData() bool {
 	return r.config.Clients.OwnData && r.config.Evaluate.By == "clients"
 }
 
-// tracksCoverage reports whether the run looks for clients that an evaluation lacks. The workers of a larger
-// run may omit the list of their clients.
+// tracksCoverage reports whether the run looks for clients that an evaluation lacks.
 func (r *Run[T]) tracksCoverage() bool {
-	return r.evaluatesOwnData() || r.config.Clients.Capacity() <= maxSites && semantics.Has(r.Ledger.Rules(), semantics.CompleteEvaluations)
+	rules := r.Ledger.Rules()
+	return r.evaluatesOwnData() || semantics.Has(rules, semantics.ProvenTestSets) ||
+		r.config.Clients.Capacity() <= maxSites && semantics.Has(rules, semantics.CompleteEvaluations)
 }
 
 // checkPartial finds partial evaluations that did not count.

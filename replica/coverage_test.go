@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,13 +24,15 @@ type evaluationStep struct {
 
 func playEvaluations(t *testing.T, rules ledger.Rules, steps []evaluationStep, sets ...string) *Run[float32] {
 	t.Helper()
-	c, err := config.New(append(sets, "problem.kind=program", "clients.count=3", "aggregate.kind=fedavg", "evaluate.by=clients",
-		"checkpoint.best=loss", "stop.target={metric: loss, value: 0}")...)
+	c, err := config.New(append([]string{
+		"problem.kind=program", "clients.count=3", "aggregate.kind=fedavg", "evaluate.by=clients",
+		"checkpoint.best=loss", "stop.target={metric: loss, value: 0}",
+	}, sets...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c = c.UnderRules(rules)
-	p := &problem.Description{Dim: 1, Samples: []int{1, 1, 1}, Measures: []problem.Measure{{Name: "loss"}}}
+	p := &problem.Description{Dim: 1, Samples: slices.Repeat([]int{1}, c.Clients.Count), Measures: []problem.Measure{{Name: "loss"}}}
 	r, err := NewRun(c, c.Ledger(), p, []float32{0}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -115,6 +118,11 @@ func TestWhatAPartialEvaluationDecides(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAPartialEvaluationOfManyClientsDoesNotStop(t *testing.T) {
+	steps := []evaluationStep{{losses: []float64{8, 9}}, {losses: []float64{2, 3}, best: 1}}
+	playEvaluations(t, ledger.NewestRules, steps, fmt.Sprint("clients.count=", maxSites+1))
 }
 
 func TestPatienceWaitsForASiteThatHasNotJoined(t *testing.T) {
