@@ -9,7 +9,8 @@ from warned import list_texts
 
 import weir
 from weir._protocol import state_codec
-from weir._protocol.array_model import match_statistics
+from weir._protocol.array_model import match_statistics, read_statistics
+from weir._protocol.notices import UnsupportedError
 
 
 class Mean(weir.Trainer):
@@ -187,13 +188,15 @@ def test_float64_that_float32_cannot_carry_is_named(serve, start, warns):
     assert ("b is float64" in list_texts(host.receive("done"))) == warns
 
 
-@pytest.mark.parametrize("rules, warns", [(3, False), (5, True)])
-def test_a_trainers_own_attribute_statistics_marks_nothing(serve, rules, warns):
-    host = serve(type("Own", (Normalised,), {"statistics": ["mean", "std"]})(), rules=rules)
+def test_a_trainers_own_attribute_statistics_marks_nothing(serve):
+    host = serve(type("Own", (Normalised,), {"statistics": ["mean", "std"]})(), rules=3)
     assert {t["role"] for t in host.model["tensors"]} == {"param"}
-    host.work(client=0)
-    said = list_texts(host.receive("done"))
-    assert ("'mean' matches no tensor" in said) == warns
+
+
+def test_statistics_that_match_no_tensor_are_refused():
+    trainer = type("Own", (Normalised,), {"statistics": ["mean", "std"]})()
+    with pytest.raises(UnsupportedError, match="'mean' matches no tensor"):
+        read_statistics(trainer, ["weight"], 5)
 
 
 def test_client_0_is_true_and_a_report_has_four_fields(serve):

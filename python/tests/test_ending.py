@@ -123,6 +123,12 @@ def test_state_that_is_not_shared_is_named(tmp_path):
     _, said = train(tmp_path, "ends.py", "aggregate.kind=fedavg", "local.steps=20", kind="faulty")
     assert "frozen parameters differ between the trainers" in said
     assert "trains 1 parameters outside the model" in said
+
+
+@full
+def test_an_optimiser_that_overwrites_the_global_model_is_refused(tmp_path):
+    settings = "aggregate.kind=fedavg", "local.steps=20"
+    _, said = train(tmp_path, "ends.py", *settings, status=1, kind="hidden")
     assert "HiddenSGD has overwritten the global model" in said
 
 

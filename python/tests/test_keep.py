@@ -212,9 +212,8 @@ def test_unusable_states_are_named(folder):
 
 def test_a_value_that_cannot_be_pickled_is_named(folder):
     stopper = {"best_loss": 0.5, "log": (line for line in [])}
-    with pytest.raises(TypeError, match="cannot pickle 'generator'"):
+    with pytest.raises(UnsupportedError, match="cannot save 'log', a generator"):
         Script(*adapt_kept([stopper], None)).begin(b"")
-    assert "cannot save 'log', a generator" in take_warnings()
 
 
 class Stream(torch.utils.data.IterableDataset):

@@ -134,7 +134,7 @@ def test_a_rule_may_state_whether_it_takes_statistics(wanted, lengths, capsys):
 
 
 @pytest.mark.parametrize("wanted", [None, True, False])
-def test_a_rule_logs_once_for_each_version(wanted, tmp_path, capsys, caplog):
+def test_a_rule_logs_once_for_each_version(wanted, tmp_path, caplog):
     def rule(model, updates, state):
         with open(tmp_path / "log", "a") as file, (tmp_path / "log").open("ab") as again:
             print("text", file=file, flush=True)
@@ -145,6 +145,5 @@ def test_a_rule_logs_once_for_each_version(wanted, tmp_path, capsys, caplog):
     rule.with_statistics = wanted
     vector, _, _ = combine(rule, statistics=True)
     assert (tmp_path / "log").read_text() == "text\nbytes" and caplog.messages == ["combined"]
-    assert ("with_statistics is not set on rule" in capsys.readouterr().err) == (wanted is None)
     if wanted is None:
         assert np.array_equal(vector, combine(clip, statistics=True)[0])

@@ -79,9 +79,9 @@ def test_version_0_is_the_model_of_the_file(config, trained, dtype):
 
 
 def test_changed_statistics_do_not_hide_that_nothing_is_trained(config):
-    run = weir.simulate(Head, config, out=config.parent / "out", progress=False)
-    assert run.model()["1.running_mean"].any()
-    assert any("updates were zero" in w for w in run.summary["warnings"])
+    with pytest.raises(RuntimeError, match="updates were zero"):
+        weir.simulate(Head, config, out=config.parent / "out", progress=False)
+    assert weir.read(config.parent / "out").model()["1.running_mean"].any()
 
 
 def test_shards_and_what_is_left_out(config, trained):

@@ -47,7 +47,6 @@ def swap_in_copy(model, copy):
         (lambda model, copy: torch.compile(lambda: model(X), backend="eager")(), ""),
         (lambda model, copy: copy(X.to(model[0].weight.device)), "does not use the attached"),
         (lambda model, copy: copy[0].weight.sum(), "does not use the attached"),
-        (swap_in_copy, "replaces the weights"),
     ],
 )
 def test_an_evaluation_of_a_copy_is_named(evaluate, warning):
@@ -60,6 +59,14 @@ def test_an_evaluation_of_a_copy_is_named(evaluate, warning):
             model[0].weight.add_(1)
     said = take_warnings()
     assert said.count("evaluate ") == bool(warning) and warning in said
+    assert not nn.modules.module._global_forward_pre_hooks
+
+
+def test_an_evaluation_with_other_weights_is_refused():
+    model = nn.Sequential(nn.Linear(2, 2))
+    watch = EvaluationWatch(Module(model, "mean", "float32"))
+    with pytest.raises(UnsupportedError, match="replaces the weights"), watch.observe():
+        swap_in_copy(model, nn.Sequential(nn.Linear(2, 2)))
     assert not nn.modules.module._global_forward_pre_hooks
 
 

@@ -386,12 +386,6 @@ class Joined:
     ) -> None:
         if rounds.has_finished and self._ending.is_inferred:
             self._fail_finished_run()
-        if rounds.has_finished:
-            warn(
-                "training_after_finish",
-                "finish: the script trains again after its part has ended, so this training is "
-                "local. To train in stages, give the callback finish=False, and call run.finish()",
-            )
         self._evaluator.module.continue_in(unwrap_model(model, self._rules))
         self._evaluator.model, self._requests.exportable = model, self._exportable
         if evaluate and self._evaluator.evaluate:

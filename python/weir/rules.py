@@ -146,7 +146,7 @@ class Combiner:
         self._layout = layout
         # Statistics follow the parameters.
         self._parameter_dim = next((t.at for t in layout.tensors if t.role != "param"), layout.dim)
-        self._warned = self._has_announced_calls = self._has_announced_discount = False
+        self._warned = self._has_announced_discount = False
 
     def combine(self, vector: NDArray[Any], message: dict[str, Any], kept: bytearray) -> bytes:
         """Overwrites the model with the next one, and returns the rule's encoded state.
@@ -203,7 +203,6 @@ class Combiner:
         except Exception as error:
             answer, second_memory = window.model, {}  # weir averages unchanged statistics
             self._warn_of_averaging(error)
-        self._announce_calls()
         after = _encode_state(memory | {_STATISTICS_KEY: second_memory})
         self._write_result(window.model, np.concatenate([parameters, answer[len(parameters) :]]))
         return after
@@ -228,17 +227,6 @@ class Combiner:
     def _is_missing_statistic(self, error: Exception) -> bool:
         names = [(t.name,) for t in self._layout.tensors if t.role != "param"]
         return isinstance(error, KeyError) and error.args in names
-
-    def _announce_calls(self) -> None:
-        if not self._has_announced_calls:
-            self._has_announced_calls = True
-            warn(
-                "rule_called_twice",
-                f"with_statistics is not set on {describe_function(self._rule)}, so it is called "
-                "twice for each version: without the model's statistics, to compute the "
-                "parameters, and then with them. For one call, set it to True (the whole model) "
-                "or False (only the parameters)",
-            )
 
     def _warn_of_averaging(self, error: Exception) -> None:
         if not self._warned:

@@ -44,7 +44,7 @@ model = torch.nn.Sequential(
 )
 trained = [p for p in model.parameters() if p.requires_grad]
 outside = torch.ones(2, requires_grad=kind == "faulty")
-optimizer = {"master": MasterSGD, "faulty": HiddenSGD}.get(kind)
+optimizer = {"master": MasterSGD, "hidden": HiddenSGD}.get(kind)
 if optimizer is None:
     optimizer = torch.optim.SGD(trained, lr=1e30 if kind == "explodes" else 0.02)
 else:

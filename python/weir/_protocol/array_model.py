@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from weir._protocol import semantics
 from weir._protocol.checks import check
 from weir._protocol.layout import Layout
-from weir._protocol.notices import warn
+from weir._protocol.notices import UnsupportedError, warn
 from weir.trainer import Client, Round, Trainer
 
 _MAX_ROUNDING = 0.01  # float32 rounding errors exceed this only for values above 260,000
@@ -172,11 +172,9 @@ def read_statistics(trainer: Trainer, names: Collection[str], rules: int) -> lis
     """
     patterns = _list_patterns(trainer.statistics) if rules in semantics.MARKED_STATISTICS else []
     if patterns and not any(_match_names(pattern, names) for pattern in patterns):
-        warn(
-            "no_statistics",
-            f"{_explain_mismatch(patterns[0], names)}. No tensor is marked as a statistic",
+        raise UnsupportedError(
+            f"{_explain_mismatch(patterns[0], names)}, or give your own attribute another name"
         )
-        return []
     return patterns
 
 

@@ -14,7 +14,7 @@ from torch.nn.modules.module import register_module_forward_pre_hook
 from torch.overrides import TorchFunctionMode
 
 from weir._protocol.checks import check
-from weir._protocol.notices import warn
+from weir._protocol.notices import UnsupportedError, warn
 from weir._torch.binding import Module
 from weir._torch.parallel import to_local
 from weir._torch.tracing import is_compiling, is_tracing
@@ -87,7 +87,7 @@ class EvaluationWatch:
             yield
         self._has_skipped_model = not matches
         if matches == {False}:
-            self._warn("replaces the weights of the attached model")
+            raise UnsupportedError(_explain_copy("replaces the weights of the attached model"))
 
     @contextmanager
     def _observe_reads(self) -> Iterator[None]:
@@ -95,15 +95,15 @@ class EvaluationWatch:
         with _ReadWatch(self._module.local_tensors()) as watch:
             yield
         if not watch.has_read:
-            self._warn("does not use the attached model")
+            # Only a warning: the reads of another process, or of a CUDA graph, are invisible.
+            warn("evaluates_copy", _explain_copy("does not use the attached model"))
 
-    def _warn(self, what: str) -> None:
-        self.stop()
-        warn(
-            "evaluates_copy",
-            f"evaluate {what}, so its metrics are not those of the run's model. Evaluate that "
-            "model, and not a copy such as an EMA; or share the copy: docs/train-pytorch.md",
-        )
+
+def _explain_copy(what: str) -> str:
+    return (
+        f"evaluate {what}, so its metrics are not those of the run's model. Evaluate that "
+        "model, and not a copy such as an EMA; or share the copy: docs/train-pytorch.md"
+    )
 
 
 class _ReadWatch(TorchFunctionMode):

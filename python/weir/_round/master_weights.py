@@ -9,7 +9,7 @@ from typing import Any
 import torch
 
 from weir._protocol.checks import check
-from weir._protocol.notices import warn
+from weir._protocol.notices import UnsupportedError, warn
 from weir._torch.parallel import to_local
 
 _MAX_DEPTH = 4  # of containers: an inner optimiser, its groups, a group, its parameters
@@ -67,7 +67,6 @@ class HeldWeights:
         if self._watched is not None and len(self._recent) == 2:
             self._loaded = self._take_sample()
 
-    @check
     def record_step(self, optimizer: Any) -> None:
         """Checks that the first step of a round continues from the version.
 
@@ -75,8 +74,16 @@ class HeldWeights:
             optimizer: The optimiser that has stepped.
 
         """
+        if self._has_left_version(optimizer):
+            raise UnsupportedError(
+                f"optimizer {self._name} has overwritten the global model with weights of its "
+                "own, so this client ignores the others: let it step the model's parameters"
+            )
+
+    @check
+    def _has_left_version(self, optimizer: Any) -> bool:
         if self._rounds >= _CHECKED_ROUNDS or not _is_custom(optimizer):
-            return
+            return False
         if self._watched is None:
             trained = (p for group in optimizer.param_groups for p in group["params"])
             self._watched, self._name = max(trained, key=torch.numel), type(optimizer).__name__
@@ -85,14 +92,10 @@ class HeldWeights:
             before, sent = self._recent
             step = float((sent - before).norm())
             if (now - sent).norm() < 2 * step and (now - self._loaded).norm() > 5 * step:
-                self._rounds = _CHECKED_ROUNDS
-                warn(
-                    "global_model_overwritten",
-                    f"optimizer {self._name} has overwritten the global model with weights of its "
-                    "own, so this client ignores the others: let it step the model's parameters",
-                )
+                return True
             self._loaded, self._recent = None, []
         self._recent = [*self._recent[-1:], now]
+        return False
 
     def _take_sample(self) -> torch.Tensor:
         assert self._watched is not None

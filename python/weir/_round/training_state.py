@@ -215,8 +215,9 @@ class Kept:
         }
         try:
             torch.save(content, file)
-        except (pickle.PicklingError, TypeError, AttributeError):
-            _warn_of_unpicklable_state(objects)
+        except (pickle.PicklingError, TypeError, AttributeError) as error:
+            if reason := _explain_unpicklable_state(objects):
+                raise UnsupportedError(reason) from error
             raise
 
     def _load(self, name: str) -> bool:
@@ -378,18 +379,17 @@ def _map_leaves(value: Any, convert: Callable[[Any], Any]) -> Any:
 
 
 @check
-def _warn_of_unpicklable_state(objects: list[Any]) -> None:
+def _explain_unpicklable_state(objects: list[Any]) -> str:
     """Names what `keep` cannot save, since pickle's own error names only an inner type."""
     for item in objects:
         state = _read_state(item)
         for key, value in state.items() if isinstance(state, dict) else [("state", state)]:
             if not _can_pickle(value):
-                warn(
-                    "state_not_picklable",
+                return (
                     f"keep cannot save {key!r:.60}, a {type(value).__name__} that cannot be "
-                    "pickled: keep only the values that must survive a restart",
+                    "pickled: keep only the values that must survive a restart"
                 )
-                return
+    return ""
 
 
 def _can_pickle(value: Any) -> bool:

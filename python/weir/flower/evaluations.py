@@ -12,7 +12,6 @@ from weir.flower.metrics import (
     CLIENT_PREFIX,
     RESERVED_COLUMNS,
     to_columns,
-    warn_once,
 )
 from weir.flower.replies import Reply
 
@@ -61,14 +60,6 @@ class Evaluations:
         """
         e = self._find_evaluation(version)
         e.aggregated = self._name_columns(to_columns(metrics), CLIENT_PREFIX)
-        for name, mean in e.means.items():
-            if mean and math.isclose(e.aggregated.get(name, 0), 100 * mean, rel_tol=0.5):
-                warn_once(
-                    "metric_in_percent",
-                    f"{name}: the strategy returns about 100 times the clients' mean, so this "
-                    f"column and its stop.target are in percent. {_OWN_PREFIX}{name} has the mean",
-                    name,
-                )
 
     def add_replies(self, version: int, replies: list[Reply]) -> None:
         """Records the clients' metrics.

@@ -21,8 +21,13 @@ RESERVED_COLUMNS = frozenset(
 """The columns that versions.csv and clients.csv have besides the metrics."""
 
 _MAX_NAME_LENGTH = 56  # weir allows 64 characters, and prefixes are added
-_LOWER_IS_BETTER = re.compile(r"loss|err|mse|mae|perplex|nll|wer$", re.IGNORECASE)
-_HIGHER_IS_BETTER = re.compile(r"acc|auc|f1|precision|recall|iou|dice|score|r2", re.IGNORECASE)
+_WORD = "(?:^|[^a-z])(?:val|test|train|eval)?(?:{})(?:[^a-z]|$)"
+_LOWER_IS_BETTER = re.compile(
+    _WORD.format("(?:log)?loss(?:es)?|err(?:or)?s?|r?msl?e|mae|perplexity|ppl|nll|[wc]er")
+)
+_HIGHER_IS_BETTER = re.compile(
+    _WORD.format("acc(?:uracy)?|(?:roc|pr)?auc|f1(?:score)?|precision|recall|m?iou|dice|scores?|r2")
+)
 
 
 @cache
@@ -100,8 +105,9 @@ def rank_directions(names: Iterable[str]) -> dict[str, Literal["up", "down", "ne
 
     """
     names = list(names)
-    down = [n for n in names if _LOWER_IS_BETTER.search(n)]
-    up = [n for n in names if _HIGHER_IS_BETTER.search(n) and n not in down]
+    words = {n: re.sub(r"([a-z])([A-Z])", r"\1_\2", n).lower() for n in names}
+    down = [n for n in names if _LOWER_IS_BETTER.search(words[n])]
+    up = [n for n in names if _HIGHER_IS_BETTER.search(words[n]) and n not in down]
     if not up + down:
         up = names[:1]  # weir ranks models by the first metric
     return {n: "up" if n in up else "down" if n in down else "neither" for n in up + down + names}

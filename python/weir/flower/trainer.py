@@ -217,11 +217,6 @@ class AppTrainer(Trainer):
         columns = self._columns[source]
         for name in values.keys() - columns.values():
             print(f"round {round}: {name} = {values[name]}")
-            warn_once(
-                "metric_not_recorded",
-                f"{name} is only in the trainer's log: the first evaluation lacked this metric",
-                name,
-            )
         return {column: values.get(name) for column, name in columns.items()}
 
 
