@@ -61,10 +61,8 @@ func TestTroubleIsNamedByItsCause(t *testing.T) {
 		{"times as slow as the median\n", straggler, "aggregate.size=8"},
 		{"aggregate.quorum closes rounds without them", straggler, inRounds, "aggregate.quorum=0.8"},
 		{"is too short for these rounds", "aggregate={kind: fedfix, window: 1ms}"},
-		{"get the whole model", "clients.concurrency=2", "compress.down.kind=quant"},
 		{"has not published all of the training", inRounds, "compress.down={kind: topk, density: 0.005}"},
 		{"not a number; check the learning rate (local.lr is 8)", "local={lr: 8, weight_decay: 1, steps: 60}"},
-		{"times as large as the aggregated update", inRounds, "local.lr=0.001", "outer={kind: nesterov, lr: 1}", "stop.versions=60"},
 	} {
 		if !suite.ShouldRun(t, i == 0) {
 			continue

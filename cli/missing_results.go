@@ -22,7 +22,7 @@ func checkWholeResult(l *record.Loaded, script delivery.Script) error {
 	var kinds []string
 	for _, f := range l.Summary.Findings {
 		isOfOtherScript := script.IsWhole() || script.HasEndedWell() && !slices.Contains(f.Subject.Clients, uint32(script.Client))
-		if f.Kind == finding.MissingModels || slices.Contains(lostEndingKinds, f.Kind) && !isOfOtherScript {
+		if isMissingForAll(f) || slices.Contains(lostEndingKinds, f.Kind) && !isOfOtherScript {
 			kinds = append(kinds, strings.TrimPrefix(string(f.Kind), "trainer:"))
 		}
 	}
@@ -32,6 +32,13 @@ func checkWholeResult(l *record.Loaded, script delivery.Script) error {
 	slices.Sort(kinds)
 	return fmt.Errorf("the training has finished, but a part of its result is missing (%s): see the warnings in weir report %s",
 		strings.Join(slices.Compact(kinds), ", "), l.Dir)
+}
+
+// isMissingForAll reports whether a finding says that the run's own model, or the one that its config asks for, is missing.
+// The refusal of a minority is what the norm bound is for.
+func isMissingForAll(f finding.Finding) bool {
+	percent, _ := f.Evidence["percent"].(float64)
+	return f.Kind == finding.MissingModels || f.Kind == finding.UnknownMetric || f.Kind == finding.MostlyRefused && percent >= 50
 }
 
 // checkWholeLocalResult is checkWholeResult for weir up, which delivers no script. Any prepared one that has ended well will do.

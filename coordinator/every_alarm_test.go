@@ -35,9 +35,6 @@ func (p ailing) Operator() problem.Operator[float32] { return p }
 
 func (p ailing) Work(ctx context.Context, r problem.Round, x, delta []float32) (problem.Report, error) {
 	report, err := p.Problem.Operator().Work(ctx, r, x, delta)
-	if strings.HasPrefix(p.fault, "its loss") { // else selection by loss passes somebody over from the start
-		report.Loss, report.RMS = 1, 1
-	}
 	switch {
 	case r.Client != 2:
 	case p.has("its trainer hangs"):
@@ -46,17 +43,8 @@ func (p ailing) Work(ctx context.Context, r problem.Round, x, delta []float32) (
 		err = &problem.Failure{What: "KeyError: 'age'", Err: errors.New("a traceback")}
 	case p.has("its updates are 1000 times as large"):
 		vec.Axpy(delta, 999, delta)
-	case p.has("its loss is far below the others'"):
-		report.Loss, report.RMS = 0, 0
 	}
 	return report, err
-}
-
-func (p ailing) Evaluate(ctx context.Context, x []float32, each problem.Each) (problem.Metrics, error) {
-	if p.has("the accuracy falls to chance") {
-		x = make([]float32, len(x))
-	}
-	return p.Problem.Evaluate(ctx, x, each)
 }
 
 // deaf is the connection of a worker that gets no model.
@@ -94,17 +82,8 @@ func TestEveryAlarm(t *testing.T) {
 		{kind: web.SlowLink, fault: "its messages take a second", begin: func(s *alarmLab) { s.line.Store("worker-b") }},
 		{kind: web.SlowDisk, fault: "a disk takes 100 ms to sync", begin: func(s *alarmLab) { s.disk.Store("node-1") }},
 		{kind: web.LateClient, fault: "it misses staleness.max", sets: "staleness.max=5", begin: func(s *alarmLab) { s.slow.Store(2) }},
-		{
-			kind: web.IdleClient, fault: "its loss is far below the others'",
-			sets: "clients.concurrency=4 selection={kind:powerofchoice,candidates:6}",
-		},
 		{kind: web.FailingClient, fault: "its trainer raises an error"},
 		{kind: web.LargeUpdates, fault: "its updates are 1000 times as large"},
-		{kind: web.AccuracyDrop, fault: "the accuracy falls to chance", sets: "evaluate.every=10"},
-		{
-			kind: web.StaleUpdates, fault: "five clients join one", sets: "aggregate={kind:fedasync} clients.minimum=1",
-			begin: func(s *alarmLab) { s.startWorker("worker-a", 0, 1, 3, 4, 5) },
-		},
 		{kind: web.FullDisk, fault: "a disk has 500 MB left"},
 		{kind: web.ExpiringKeys, fault: "a certificate has 30 days left"},
 	} {
@@ -193,9 +172,6 @@ func newAiling(t *testing.T, p ailing, cfg config.Config) *alarmLab {
 		c.freeDiskSpace = func(string) uint64 {
 			return map[bool]uint64{true: 500e6, false: 500e9}[p.has("a disk has 500 MB left")]
 		}
-	}
-	if cfg.Clients.Minimum > 0 {
-		delete(hosted, "worker-a")
 	}
 	s.begin(hosted)
 	return s

@@ -7,7 +7,6 @@ import (
 	"go.uber.org/zap"
 
 	"weir/coordinator/quorum"
-	"weir/internal/diagnose"
 	"weir/ledger"
 	"weir/protocol"
 	"weir/replica"
@@ -93,12 +92,6 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 	}
 	if e.Version != nil && e.Version.Updates > 0 {
 		l.n.alarms.RecordCommit(l.sessions.leaseClock.read())
-		l.n.alarms.RecordStaleness(e.Version.Version, e.Version.StalenessMean)
-	}
-	if e.Kind == replica.EvaluationEntry && l.n.state.Journal.Coverage.Missing == 0 {
-		if name, series := diagnose.FindAccuracy(l.n.state.Journal.Metrics); series != nil {
-			l.n.alarms.RecordAccuracy(name, l.n.state.Ledger.Version(), series.Mean(1), series.Best)
-		}
 	}
 	if e.Version != nil {
 		l.notifyMemoryResetLocked()
@@ -152,7 +145,6 @@ func (l *leader[T]) processEffectLocked(e *appliedEffect) {
 		l.observer.observeHostLocked(a.Client)
 		l.n.alarms.RecordRoundStart(a.Client, a.Seq, l.sessions.leaseClock.read())
 		l.updateQueue.assignmentLatencyNanos[a.Client] = latency
-		l.n.alarms.RecordSelection(a.Client, l.n.state.Ledger)
 	}
 }
 

@@ -76,7 +76,7 @@ func (l *leader[T]) checkOversizedLocked(client uint32, why ledger.Reason) {
 		l.n.alarms.SetOversizedAlarm(client, host.name, refused, true)
 		l.failures.excludedProcesses[client] = host.process
 		l.sessions.scheduleDeparture(clientLastSeen{client, l.n.state.Ledger.Mark(), ledger.LeftExcluded + host.process})
-		l.n.log.Error("excluding a client whose updates keep exceeding aggregate.max_norm; restart its worker to readmit it",
+		l.n.log.Error("excluding a client whose updates keep being too large; restart its worker to readmit it",
 			zap.Uint32("client", client), zap.String("worker", host.name), zap.Int("refused", refused))
 	}
 }

@@ -88,20 +88,15 @@ func (c finalCheck) listFindings() []finding.Finding {
 	if c.problem != nil && c.problem.OpenMetrics {
 		all = append(all, diagnose.CheckNamedMetrics(c.config, s))
 	}
-	applied := c.config.ForModel(s.Parameters)
-	all = append(all, clients.CheckUnusedRounds(), diagnose.CheckDownloadSize(&applied, s.Bytes), diagnose.CheckDownloadLag(c.config, s))
+	all = append(all, clients.CheckUnusedRounds(), diagnose.CheckDownloadLag(c.config, s))
 	return finding.Select(append(all, j.listAbsenceFindings(c.ledger, c.problem)...)...)
 }
 
 // checkLearning returns the findings that the model has not learnt.
 func (c finalCheck) checkLearning() []finding.Finding {
 	s := c.summary
-	curves := diagnose.Curves{Config: c.config, Summary: s, Series: c.journal.Metrics}
-	all := append(curves.ListFindings(), curves.CheckOverstep(c.ledger.SparseStepScale()),
-		diagnose.CheckZeroUpdates(c.journal.Zero, s.Updates.Committed, c.problem))
-	if heard, needed := c.ledger.WarmUp(); heard < needed && c.journal.Clipping.Ignored > 0 {
-		all = append(all, finding.New(finding.UnfinishedWarmUp, finding.Evidence{"needed": needed, "heard": heard}))
-	}
+	curves := diagnose.Curves{Config: c.config, Summary: s, Series: c.journal.Metrics, HasFallen: c.journal.Watch.HasFallen}
+	all := []finding.Finding{curves.CheckLearning(), curves.CheckOverstep(c.ledger.SparseStepScale())}
 	if s.Classification != nil && s.Versions > 0 {
 		all = append(all, diagnose.CheckSolePrediction(s.Classification))
 	}

@@ -152,7 +152,6 @@ func NewJournal(rows Rows, c config.Config) *Journal {
 		j.Speeds.Rule = j.StepRule
 	}
 	_, j.HidesSizes = c.Privacy.Client()
-	j.Steps.Warned = c.Combines() || c.IsPooled() // both choose their own step, and have no outer.lr to lower
 	j.Compressed = !c.Compress.Lossless() && !j.Private
 	if j.Compressed {
 		j.Errors = make([]float64, c.Clients.Count)
@@ -330,7 +329,7 @@ func (j *Journal) recordVersion(c *ledger.Commit, m ledger.Motion, wallSeconds f
 		}
 		j.recordIntervention(c)
 		j.raiseFinding(j.Balance.addCommit(c))
-		j.raiseFinding(j.Steps.addStep(m, &row))
+		j.Steps.addStep(m, &row)
 		if forgotten := j.Exhausted.keepAbsent(c.Forgotten); len(forgotten) > 0 {
 			j.raiseFinding(finding.New(finding.ForgottenClients, nil).Of(forgotten...).About(nameVersion(c.Version)))
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"weir/config/advice"
 	"weir/internal/ending"
 	"weir/internal/finding"
 	"weir/ledger"
@@ -252,7 +253,7 @@ func (d *progressDecision[T]) findObstacle(hasPresent bool) WaitCode {
 
 // explainExclusions returns the stop reason of a run that cannot go on without its excluded clients.
 func (d *progressDecision[T]) explainExclusions(excluded []uint32, hasPresent bool) string {
-	why := cmp.Or(d.run.Journal.Failed[excluded[0]].Why, "its updates exceed aggregate.max_norm")
+	why := cmp.Or(d.run.Journal.Failed[excluded[0]].Why, "its updates are too large; "+advice.NameSizeRemedy(d.run.config))
 	if len(excluded) == d.run.CountClients() && why == notFiniteFailure {
 		return ending.Diverged
 	}

@@ -366,7 +366,7 @@ func (s *State[T]) recordDecision(e *Effect, c ledger.Command, d *ledger.Decisio
 		}
 	}
 	s.planOrAwait(d) // after the version, which changes the reference speed
-	s.failIfWeightsAreZero(d)
+	s.failIfUntrained(d)
 	return nil
 }
 

@@ -4,38 +4,22 @@ import (
 	"math"
 	"strconv"
 
-	"weir/internal/finding"
 	"weir/ledger"
 	"weir/record"
 	"weir/vec"
 )
 
-// A warning is issued when the mean effective server learning rate over the last
-// learningRateAveragingVersions versions exceeds maxEffectiveLearningRate.
-const (
-	learningRateAveragingVersions = 50
-	maxEffectiveLearningRate      = 2
-)
-
 // Steps tracks diagnostics of the server steps: their effective learning rate and their direction.
 type Steps struct {
 	record.Steps
-	Last   []float32 // the newest step on the sampled parameters; see ledger.Motion
-	Warned bool
+	Last []float32 // the newest step on the sampled parameters; see ledger.Motion
 }
 
-// addStep writes the diagnostics of a server step into the version's row. It returns a finding the
-// first time the mean effective learning rate is too high.
-func (s *Steps) addStep(m ledger.Motion, row *record.VersionRow) (none finding.Finding) {
+// addStep writes the diagnostics of a server step into the version's row.
+func (s *Steps) addStep(m ledger.Motion, row *record.VersionRow) {
 	row.StepCosine, row.OuterRate = roundTo3Digits(cosineSimilarity(m.Step, s.Last)), roundTo3Digits(m.Rate)
 	s.Last = append(s.Last[:0], m.Step...)
 	s.Add(row)
-	mean := s.Rate.Mean(learningRateAveragingVersions)
-	if s.Warned || s.Rate.N < learningRateAveragingVersions || !(mean > maxEffectiveLearningRate) {
-		return none
-	}
-	s.Warned = true
-	return finding.New(finding.LongSteps, finding.Evidence{"version": row.Version, "rate": mean, "versions": learningRateAveragingVersions})
 }
 
 // cosineSimilarity returns NaN if either vector is zero or their lengths differ.

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"math"
-	"strings"
 	"testing"
 
 	"weir/aggregate"
@@ -40,17 +39,5 @@ func TestSteps(t *testing.T) {
 	}
 	if still := step(1, 0, 0); !math.IsNaN(still) {
 		t.Errorf("a model that stands still has the cosine %v", still)
-	}
-	for range 40 {
-		step(2.1, 1, 0)
-	}
-	if len(j.Warnings) > 0 {
-		t.Errorf("too early: %q", j.Warnings)
-	}
-	for range 100 {
-		step(2.1, 1, 0)
-	}
-	if len(j.Warnings) != 1 || !strings.Contains(j.Warnings[0], "times as large") {
-		t.Errorf("%q", j.Warnings)
 	}
 }

@@ -25,11 +25,11 @@ const minWaitedShare = 0.05
 // DescribeCauses returns a sentence for each cause of a slow cluster, the most costly first.
 func (r ComparedRun) DescribeCauses() (sentences []string) {
 	for _, f := range r.Findings {
-		waited := finding.Evidence{"waited": "share", "share": chart.Percent(f.Share)}
+		waited := "and the run waited " + chart.Percent(f.Share) + " of the time for it"
 		if f.Share < minWaitedShare {
-			waited["waited"] = "hardly"
+			waited = "although the run hardly waited for it"
 		}
-		sentences = append(sentences, convertCause(f).With(waited).String()+".")
+		sentences = append(sentences, describeCause(f)+", "+waited+".")
 	}
 	if text := r.DescribeBottleneck(); sentences == nil && text != "" && r.Kind == "cluster" {
 		return []string{"The run waited " + text + "."}
@@ -48,31 +48,37 @@ func DescribeSlowWorkers(totals []record.Worker) (sentences []string) {
 // ListSlowWorkers returns the findings of DescribeSlowWorkers.
 func ListSlowWorkers(totals []record.Worker) (all []finding.Finding) {
 	for _, f := range causes.FindSlowWorkersSoFar(totals) {
-		all = append(all, convertCause(f))
+		all = append(all, convertSlowWorker(f))
 	}
 	return all
 }
 
-// convertCause returns the finding of a slow machine.
-func convertCause(f causes.Finding) finding.Finding {
-	kind, evidence := finding.LimitingDisks, finding.Evidence{"duration": chart.Time(f.Seconds), "median": chart.Time(f.PeerSeconds)}
-	switch rate := (finding.Evidence{"rate": FormatRate(f.Rate)}); {
-	case f.Resource == causes.WorkerCompute:
-		kind = finding.SlowWorker
-	case f.Resource == causes.WorkerLink && f.Machine != "":
+func convertSlowWorker(f causes.Finding) finding.Finding {
+	kind := finding.SlowWorker
+	if f.Resource == causes.WorkerLink {
 		kind = finding.SlowWorkerLink
-	case f.Resource == causes.WorkerLink:
-		kind, evidence = finding.FullWorkerLinks, rate
-	case f.Resource == causes.NodeLink:
-		kind, evidence = finding.FullNodeLink, rate
-	case f.Resource == causes.AnyLink:
-		kind, evidence = finding.FullNetwork, rate
-	case f.PeerSeconds > 0:
-		kind = finding.SlowNodeDisk
-	case f.Machine != "":
-		kind = finding.LimitingDisk
 	}
-	return finding.New(kind, evidence).On(f.Machine)
+	return finding.New(kind, finding.Evidence{"duration": chart.Time(f.Seconds), "median": chart.Time(f.PeerSeconds)}).On(f.Machine)
+}
+
+func describeCause(f causes.Finding) string {
+	switch rate, duration := FormatRate(f.Rate), chart.Time(f.Seconds); {
+	case f.Resource == causes.WorkerCompute || f.Resource == causes.WorkerLink && f.Machine != "":
+		return convertSlowWorker(f).String()
+	case f.Resource == causes.WorkerLink:
+		return "Each worker's own link is full at about " + rate
+	case f.Resource == causes.NodeLink:
+		return fmt.Sprintf("The link of node %s is full at %s", f.Machine, rate)
+	case f.Resource == causes.AnyLink:
+		return fmt.Sprintf("The network is full at %s (the limit of node %s's link, or of all workers' links together)", rate, f.Machine)
+	case f.PeerSeconds > 0:
+		return fmt.Sprintf("The disk of node %s is slow (a write takes %s, against %s on the median node)",
+			f.Machine, duration, chart.Time(f.PeerSeconds))
+	case f.Machine != "":
+		return fmt.Sprintf("The disk of node %s takes %s for a write", f.Machine, duration)
+	default:
+		return "Each node's disk takes about " + duration + " for a write"
+	}
 }
 
 // nameFinding names what the run waited for, to follow "of the time for".

@@ -225,7 +225,7 @@ func TestSummaryNamesTheClippedClients(t *testing.T) {
 }
 
 // The versions of the warm-up have a gradient of 0, which no optimiser or staleness rule may turn
-// into NaN. A run that ends during the warm-up says so.
+// into NaN. A run that ends during the warm-up fails.
 func TestWarmUpLeavesTheModelFinite(t *testing.T) {
 	for _, sets := range [][]string{
 		{"outer.kind=adam", "staleness.kind=gap"},
@@ -239,8 +239,8 @@ func TestWarmUpLeavesTheModelFinite(t *testing.T) {
 	} {
 		result, err := Run(t.Context(), load(t, "clip.yaml", append(sets, "problem.dataset=synthetic", "stop.time=30s")...), Options{})
 		s := result.Summary
-		warned := slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.HasPrefix(w, "no update changed the model") })
-		if accuracy := s.Metrics["test_accuracy"].Final; err != nil || warned != (s.Versions == 1) || !warned && accuracy < 0.3 {
+		isUntrained := err != nil && strings.HasPrefix(err.Error(), "no update changed the model")
+		if accuracy := s.Metrics["test_accuracy"].Final; isUntrained != (s.Versions == 1) || !isUntrained && (err != nil || accuracy < 0.3) {
 			t.Errorf("%v: error %v, accuracy %.2f after %d versions, warnings %q", sets, err, accuracy, s.Versions, s.Warnings)
 		}
 	}

@@ -26,9 +26,9 @@ func TestVersionFormatsShrinkDownloads(t *testing.T) {
 		share = float64(s.Bytes.Down) / float64(s.Bytes.DownUncompressed)
 		return share, s.Metrics["loss"].Final, s.ModelDigest, strings.Join(s.Warnings, " ")
 	}
-	share, exactLoss, _, warnings := run("compress.down.kind=quant")
-	if share < 0.8 || !strings.Contains(warnings, "compress.down.format") {
-		t.Errorf("int8 differences leave %.2f of the bytes, and the warnings are %q", share, warnings)
+	share, exactLoss, _, _ := run("compress.down.kind=quant")
+	if share < 0.8 {
+		t.Errorf("int8 differences leave %.2f of the bytes", share)
 	}
 	for format, maxShare := range map[string]float64{"bf16": 0.51, "int8": 0.27} {
 		share, loss, _, warnings := run("compress.down.format=" + format)

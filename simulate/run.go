@@ -127,7 +127,7 @@ func runProblem[T vec.Float](ctx context.Context, cfg config.Config, opt Options
 // finishRun evaluates the final model and stores the run's end. After an error, a corrected program resumes from an earlier checkpoint.
 func (r *run[T]) finishRun() error {
 	err := r.evaluateFinalModel()
-	if why := r.replica.FindZeroWeightsFailure(); err == nil && why != "" {
+	if why := r.replica.FindUntrainedFailure(); err == nil && why != "" {
 		err = errors.New(why)
 	}
 	if why := replica.Failed(r.replica.Ledger.Stopped()); err == nil && why != "" {

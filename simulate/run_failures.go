@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"weir/client"
+	"weir/config/advice"
 	"weir/internal/finding"
 	"weir/internal/roster"
 	"weir/ledger"
@@ -29,8 +30,8 @@ func (f *flight[T]) pendingUpdate(frames []byte) *client.Update {
 // recordOutcome records how a round ended. It returns an error if no client can make progress.
 func (r *run[T]) recordOutcome(f *flight[T], d *ledger.Decision) error {
 	if r.trackRefusedUpdates(d) {
-		return fmt.Errorf("the last %d updates were refused as too large, and no other is on its way; "+
-			"if they are sound, raise aggregate.max_norm (0 is no bound)", r.refusals.count)
+		return fmt.Errorf("the last %d updates were refused as too large, and no other is on its way; %s",
+			r.refusals.count, advice.NameSizeRemedy(r.config))
 	}
 	r.recordSize(f.client, d.Reason)
 	r.roster.Note(f.client, f.failureReason != "")

@@ -7,16 +7,13 @@ import (
 	"weir/internal/diagnose"
 	"weir/internal/finding"
 	"weir/replica"
-	"weir/report/chart"
 )
 
 // findingRelay takes the findings of the user's programs into the journal, and the journal's to the user. Only the
 // event loop uses it.
 type findingRelay struct {
-	revision             uint64 // of the inbox, when the journal was last given its findings
-	hasMerged            bool   // even without findings, that withdraws those of other code
-	accuracy             diagnose.AccuracyWatch
-	hasShownAccuracyDrop bool
+	revision  uint64 // of the inbox, when the journal was last given its findings
+	hasMerged bool   // even without findings, that withdraws those of other code
 }
 
 // collectFindings makes the programs' findings go to an inbox too.
@@ -46,18 +43,6 @@ func (r *findingRelay) exchangeFindings(j *replica.Journal, c *config.Config, o 
 		if f.Kind.IsUrgent() {
 			o.warn(f)
 		}
-	}
-}
-
-// watchAccuracy says once what a cluster shows as an alarm. Call it after each evaluation.
-func (r *findingRelay) watchAccuracy(j *replica.Journal, version uint64, o *Options) {
-	name, series := diagnose.FindAccuracy(j.Metrics)
-	if series == nil || j.Coverage.Missing > 0 || r.hasShownAccuracyDrop {
-		return
-	}
-	r.hasShownAccuracyDrop = r.accuracy.Add(series.Mean(1), series.Best)
-	if r.hasShownAccuracyDrop && !j.Watch.HasFallen {
-		o.warn(diagnose.NewAccuracyDrop(name, version, series.Mean(1), series.Best, chart.Number))
 	}
 }
 

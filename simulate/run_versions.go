@@ -71,7 +71,6 @@ func (r *run[T]) recordEvaluation(version uint64, metrics problem.Metrics) (next
 	}
 	copied := len(r.replica.Journal.Membership.EarlierBests)
 	next, err = r.replica.Evaluated(version, r.preferStoredMetrics(version, metrics), r.timeline.now)
-	r.findings.watchAccuracy(r.replica.Journal, version, &r.opt)
 	if earlier := r.replica.Journal.Membership.EarlierBests; err == nil && len(earlier) > copied && r.opt.CopyBest != nil {
 		err = r.opt.CopyBest(earlier[copied])
 	}

@@ -38,6 +38,14 @@ func NameLateLimit(c config.Config) string {
 	return "they exceed staleness.max"
 }
 
+// NameSizeRemedy says what helps a client whose updates are refused as too large. No key loosens a prepared script's guard.
+func NameSizeRemedy(c config.Config) string {
+	if c.Problem.IsPrepared() && c.Aggregate.MaxNorm == (aggregate.NormBound{}) {
+		return "check that machine's GPU and its copy of the data"
+	}
+	return "if the updates are legitimate, raise aggregate.max_norm (0 disables the limit)"
+}
+
 // NameStepSizes names what sets the length of the steps, for a run that diverges or gets worse. A trainer
 // need not read local.lr. Plain averaging cannot be the cause.
 func NameStepSizes(c config.Config) string {

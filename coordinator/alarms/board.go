@@ -15,7 +15,6 @@ import (
 
 	"weir/config"
 	"weir/coordinator/web"
-	"weir/internal/diagnose"
 	"weir/internal/finding"
 	"weir/record"
 	"weir/report/chart"
@@ -28,19 +27,15 @@ type Board struct {
 	cfg *config.Config
 	log *zap.Logger
 
-	mu                sync.Mutex // guards the fields below
-	active            map[alarmKey]finding.Finding
-	pendingEvents     []record.Event
-	diskLatency       slowdownDetector
-	staleness         slowdownDetector
-	clients           map[uint32]*clientStats
-	assignmentCount   uint64 // total assignments to all clients
-	lastCheckedClient uint32 // the client most recently checked for starvation
+	mu            sync.Mutex // guards the fields below
+	active        map[alarmKey]finding.Finding
+	pendingEvents []record.Event
+	diskLatency   slowdownDetector
+	clients       map[uint32]*clientStats
 
 	longestRound    time.Duration     // longest round of any client
 	lastCommitTime  time.Duration     // lease-clock time of the newest commit
 	blockingClients map[uint32]string // descriptions of the clients that the run is stalled on
-	accuracy        diagnose.AccuracyWatch
 }
 
 // alarmKey identifies an alarm. The client is 0 for kinds that do not concern a client.
@@ -61,9 +56,8 @@ func (a *Board) ResetLeaderState() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	maps.DeleteFunc(a.active, func(s alarmKey, _ finding.Finding) bool { return !slices.Contains(web.NodeAlarmKinds, s.kind) })
-	a.clients, a.staleness, a.assignmentCount = map[uint32]*clientStats{}, slowdownDetector{}, 0
-	a.pendingEvents = nil
-	a.longestRound, a.lastCommitTime, a.blockingClients, a.accuracy = 0, 0, map[uint32]string{}, diagnose.AccuracyWatch{}
+	a.clients, a.pendingEvents = map[uint32]*clientStats{}, nil
+	a.longestRound, a.lastCommitTime, a.blockingClients = 0, 0, map[uint32]string{}
 }
 
 // findKey returns the key of an alarm's finding.

@@ -17,7 +17,6 @@ import (
 	"weir/coordinator/web"
 	"weir/ledger"
 	"weir/protocol"
-	"weir/replica"
 )
 
 func load(t testing.TB, text string) config.Config {
@@ -33,24 +32,11 @@ func load(t testing.TB, text string) config.Config {
 	return c
 }
 
-// A policy that starves clients is named: one that never selects them, and one for which their
-// updates have arrived too late. So is staleness that grows.
+// A client whose updates arrive too late is named.
 func TestAlarmsNameTheStarved(t *testing.T) {
 	cfg := load(t, "clients: {count: 20}\nlocal: {steps: 2}\naggregate: {kind: fedbuff, size: 4}\nstaleness: {max: 20}\nselection: {kind: oort}")
-	s, err := replica.New[float64](cfg, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for client := range uint32(3) {
-		s.Ledger.Apply(ledger.Command{Kind: ledger.Register, Client: client, Samples: 1})
-	}
 	core, said := observer.New(zapcore.InfoLevel)
 	a := New(&cfg, zap.New(core))
-	for range 100 {
-		a.RecordSelection(0, s.Ledger)
-		a.RecordSelection(1, s.Ledger)
-	}
-	a.RecordSelection(2, s.Ledger)
 	for seq := range uint64(20) {
 		why := ledger.None
 		if seq < 10 {
@@ -58,21 +44,12 @@ func TestAlarmsNameTheStarved(t *testing.T) {
 		}
 		a.RecordVerdict(1, seq, why)
 	}
-	for version := range uint64(60) {
-		staleness := 2.
-		if version >= 40 && version < 50 {
-			staleness = 8
-		}
-		a.RecordStaleness(version, staleness)
-	}
 	var got []string
 	for _, e := range said.All() {
 		got = append(got, e.Message)
 	}
-	idle := "client 2 is available but was not selected while the others were selected 20 times each"
 	late := "client 1's updates have arrived too late to count since round 0: they exceed staleness.max"
-	stale := "mean staleness has risen to 8 versions since version 40 (was 2)"
-	if want := []string{idle, "resolved: " + idle, late, "resolved: " + late, stale, "resolved: " + stale}; !slices.Equal(got, want) {
+	if want := []string{late, "resolved: " + late}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 	if left := a.List(); left != nil {
@@ -92,27 +69,20 @@ func TestAlarmsOfRoundsWithoutSteps(t *testing.T) {
 	}
 }
 
-// A disk without room is named, and so is an accuracy that has fallen for good, but none that only
-// swings. A node keeps the alarm about its disk when it no longer leads.
-func TestAlarmsNameWhatFalls(t *testing.T) {
+// A disk without room is named. A node keeps the alarm about its disk when it no longer leads.
+func TestAlarmsNameAFullDisk(t *testing.T) {
 	cfg := load(t, "clients: {count: 6}")
 	a := New(&cfg, zap.NewNop())
-	for i, v := range []float64{.1, .5, .73, .4, .6, .4, .5} {
-		a.RecordAccuracy("test_accuracy", uint64(i), v, .73)
-	}
 	a.CheckFreeSpace("node-1", 0)
 	a.CheckFreeSpace("node-1", 5<<30)
 	if calm := a.List(); len(calm) > 0 {
 		t.Errorf("calm: %v", calm)
 	}
-	a.RecordAccuracy("test_accuracy", 7, .3, .73)
 	a.CheckFreeSpace("node-1", 800e6)
 	all := a.List()
-	if len(all) != 2 || !strings.HasPrefix(all[0].Text, "the disk of node-1 has 800 MB left") ||
-		!strings.HasPrefix(all[1].Text, "test accuracy fell to 0.3 by version 7, from a best of 0.73") {
+	if len(all) != 1 || !strings.HasPrefix(all[0].Text, "the disk of node-1 has 800 MB left") {
 		t.Errorf("%v", all)
 	}
-	a.RecordAccuracy("test_accuracy", 8, .7, .73)
 	a.ResetLeaderState()
 	if left := a.List(); len(left) != 1 || left[0].Kind != web.FullDisk {
 		t.Errorf("then %v", left)

@@ -13,24 +13,22 @@ import (
 
 const (
 	minMeasuredDuration      = 10 * time.Millisecond // shorter durations are mostly noise and are rounded up to this
-	maxMissedSelections      = 20                    // average assignments per client that an idle client may miss before an alarm
 	maxListedAlarms          = 10                    // List summarises any further alarms
 	certificateExpiryWarning = 30 * 24 * time.Hour   // how long before expiry the alarm is raised
 )
 
-// clientStats holds the leader's statistics for one client, in 240 bytes.
+// clientStats holds the leader's statistics for one client.
 type clientStats struct {
 	roundStats
-	worker                      string // the client's worker in its newest round
-	computeTime, transferTime   slowdownDetector
-	assignmentCountWhenSelected uint64 // Board.assignmentCount when the client was last assigned or unavailable
-	lateUpdateScore             int8   // rises with each late update, like slowdownDetector.slowSampleScore
+	worker                    string // the client's worker in its newest round
+	computeTime, transferTime slowdownDetector
+	lateUpdateScore           int8 // rises with each late update, like slowdownDetector.slowSampleScore
 }
 
 func (a *Board) clientStatsLocked(id uint32) *clientStats {
 	w := a.clients[id]
 	if w == nil {
-		w = &clientStats{assignmentCountWhenSelected: a.assignmentCount}
+		w = &clientStats{}
 		a.clients[id] = w
 	}
 	return w
@@ -115,24 +113,6 @@ func (a *Board) RecordRoundResult(id uint32, seq uint64, why string, succeeded b
 	}
 }
 
-// RecordSelection records that a client was selected. It also checks one other client, round-robin, for
-// starvation.
-func (a *Board) RecordSelection(client uint32, l *ledger.Ledger) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.assignmentCount++
-	a.clientStatsLocked(client).assignmentCountWhenSelected = a.assignmentCount
-	a.clearAlarmLocked(alarmKey{web.IdleClient, client})
-	a.lastCheckedClient = (a.lastCheckedClient + 1) % uint32(l.Clients())
-	state, w := l.Standing(a.lastCheckedClient), a.clientStatsLocked(a.lastCheckedClient)
-	if !state.Present || state.Awaited || state.Waiting {
-		w.assignmentCountWhenSelected = a.assignmentCount
-	}
-	if missed := (a.assignmentCount - w.assignmentCountWhenSelected) / uint64(l.Clients()); missed >= maxMissedSelections {
-		a.setAlarmLocked(true, finding.New(finding.IdleClient, finding.Evidence{"count": missed}).Of(a.lastCheckedClient))
-	}
-}
-
 // SetOversizedAlarm raises the alarm for a client whose updates exceed the norm bound. An empty worker name
 // clears the alarm.
 func (a *Board) SetOversizedAlarm(client uint32, worker string, count int, excluded bool) {
@@ -146,6 +126,9 @@ func (a *Board) SetOversizedAlarm(client uint32, worker string, count int, exclu
 		return
 	}
 	evidence := finding.Evidence{"worker": worker, "count": count, "next": "check"}
+	if !a.cfg.Problem.IsPrepared() {
+		evidence["key"] = "aggregate.max_norm"
+	}
 	if excluded {
 		evidence["next"] = "restart"
 	}

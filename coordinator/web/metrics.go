@@ -89,8 +89,7 @@ var metrics = []metric{
 	}, "state"),
 	labelledGauge("alarms", "Number of active alarms of each kind.", func(m *MetricValues, set emitFunc) {
 		for _, kind := range []string{
-			HungClient, SlowClient, SlowLink, SlowDisk, LateClient, IdleClient, FailingClient, LargeUpdates, StaleUpdates, AccuracyDrop,
-			WorkerDisk,
+			HungClient, SlowClient, SlowLink, SlowDisk, LateClient, FailingClient, LargeUpdates, WorkerDisk,
 			FullDisk, ExpiringKeys, RepeatedElections, LaggingNode, LeaderLink,
 		} {
 			set(float64(m.Alarms[kind]), kind)

@@ -27,7 +27,12 @@ func (p Participation) ListDroppedUpdates() []finding.Finding {
 	if len(p.Late) > 0 && !p.Config.Compress.Mean() { // the update memory uses late updates too
 		late = p.checkUnderrepresented(finding.MostlyLate, p.Late).With(finding.Evidence{"advice": advice.NameLateLimit(*p.Config)})
 	}
-	return finding.Select(p.checkUnderrepresented(finding.MostlyRefused, p.TooLarge), p.checkRefusals(), late)
+	var refused finding.Finding
+	if !p.Config.Problem.IsPrepared() { // the guard has named a script's client
+		refused = p.checkRefusals()
+	}
+	next := finding.Evidence{"advice": advice.NameSizeRemedy(*p.Config)}
+	return finding.Select(p.checkUnderrepresented(finding.MostlyRefused, p.TooLarge).With(next), refused.With(next), late)
 }
 
 func (p Participation) checkUnderrepresented(kind finding.Kind, dropped []uint64) (none finding.Finding) {

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"weir/config"
 	"weir/config/advice"
@@ -28,19 +27,31 @@ type Curves struct {
 	Config  *config.Config
 	Summary *record.Summary
 	Series  map[string]*record.Series
+	// HasFallen says that CheckFall has had a finding during the run.
+	HasFallen bool
 }
 
-// ListFindings returns the most informative finding that the metrics have gone bad, or none.
-func (c Curves) ListFindings() []finding.Finding {
-	return finding.Select(c.checkAccuracy(), c.checkLossIncrease(), c.checkHarm(), c.checkGain())
+// CheckLearning returns the most informative finding that the metrics have gone bad.
+func (c Curves) CheckLearning() (none finding.Finding) {
+	for _, f := range []finding.Finding{c.checkAccuracy(), c.checkLossIncrease(), c.checkHarm(), c.checkGain()} {
+		if f.Kind == finding.FallenBack && c.HasFallen {
+			return none
+		}
+		if f.Kind != "" {
+			return f
+		}
+	}
+	return none
 }
 
 func newCurveFinding(kind finding.Kind, metric string, c *config.Config, evidence finding.Evidence) finding.Finding {
 	return finding.New(kind, evidence).About(metric).With(finding.Evidence{"advice": advice.NameStepSizes(*c)})
 }
 
-func compareWithBest(m record.Metric) finding.Evidence {
-	return finding.Evidence{"final": m.Final, "best": m.Best, "best_version": m.AtBestVersion}
+func (c Curves) newFinalFall(name string) finding.Finding {
+	m := c.Summary.Metrics[name]
+	return newCurveFinding(finding.FallenBack, name, c.Config,
+		finding.Evidence{"version": c.Summary.Versions, "value": m.Final, "best": m.Best, "best_version": m.AtBestVersion})
 }
 
 // checkAccuracy finds an accuracy that never improved on the initial model, or has collapsed. Too high a
@@ -52,7 +63,7 @@ func (c Curves) checkAccuracy() (none finding.Finding) {
 		case m.AtBestVersion == 0:
 			return newCurveFinding(finding.NeverImproved, name, c.Config, finding.Evidence{"initial": m.Best})
 		case m.Final < accuracyCollapseRatio*m.Best:
-			return newCurveFinding(finding.AccuracyCollapsed, name, c.Config, compareWithBest(m))
+			return c.newFinalFall(name)
 		}
 	}
 	return none
@@ -73,7 +84,8 @@ func (c Curves) checkLossIncrease() (none finding.Finding) {
 			continue
 		}
 		if m.Best > 0 && min(m.Final, m.Last10Mean) > max(minLossIncreaseRatio*m.Best, minRisenLoss) {
-			return newCurveFinding(finding.LossRisen, name, c.Config, compareWithBest(m))
+			return newCurveFinding(finding.LossRisen, name, c.Config,
+				finding.Evidence{"final": m.Final, "best": m.Best, "best_version": m.AtBestVersion})
 		}
 	}
 	return none
@@ -104,7 +116,10 @@ func (c Curves) checkHarm() (none finding.Finding) {
 	if !(loss > minHarmFraction*math.Abs(series.Initial)) {
 		return none
 	}
-	return newCurveFinding(finding.WorseThanInitial, name, c.Config, finding.Evidence{"final": final, "initial": series.Initial})
+	if series.BestAt == 0 {
+		return newCurveFinding(finding.NeverImproved, name, c.Config, finding.Evidence{"initial": series.Initial})
+	}
+	return c.newFinalFall(name)
 }
 
 // minGainFraction is the fraction of a metric's initial value that counts as an improvement. Rounding
@@ -128,7 +143,7 @@ func (c Curves) checkGain() (none finding.Finding) {
 	if series.BestAt > 0 {
 		evidence["gain"] = gain
 	}
-	return newCurveFinding(finding.NoGain, name, c.Config, evidence)
+	return newCurveFinding(finding.NeverImproved, name, c.Config, evidence)
 }
 
 // CheckOverstep finds an adaptive step size that may have stalled a trainer. scale is that of the sparse updates.
@@ -209,35 +224,6 @@ func CheckFall(c *config.Config, name string, s *record.Series, version uint64) 
 	}
 	return newCurveFinding(finding.FallenBack, name, c,
 		finding.Evidence{"version": version, "value": s.Mean(1), "best": s.Best, "best_version": s.BestAt})
-}
-
-// AccuracyWatch finds, during a run, an accuracy that stays far below its best value. The zero value is ready.
-type AccuracyWatch struct{ lowStreak int }
-
-// Add takes the newest value, and reports whether the accuracy has collapsed.
-func (w *AccuracyWatch) Add(value, best float64) (hasCollapsed bool) {
-	w.lowStreak++
-	if value >= accuracyCollapseRatio*best {
-		w.lowStreak = 0
-	}
-	return w.lowStreak >= minEvaluations
-}
-
-// FindAccuracy returns the accuracy that an AccuracyWatch follows, or nil if the run has none.
-func FindAccuracy(all map[string]*record.Series) (name string, s *record.Series) {
-	for _, name := range problem.Accuracies() {
-		if s := all[name]; s != nil && s.N > 0 {
-			return name, s
-		}
-	}
-	return "", nil
-}
-
-// NewAccuracyDrop returns the finding of an AccuracyWatch. formatNumber is that of the run's other figures.
-func NewAccuracyDrop(name string, version uint64, value, best float64, formatNumber func(float64) string) finding.Finding {
-	return finding.New(finding.AccuracyDrop, finding.Evidence{
-		"label": strings.ReplaceAll(name, "_", " "), "version": version, "value": formatNumber(value), "best": formatNumber(best),
-	}).About(name)
 }
 
 // ListMainMetrics returns the metrics that a trainer's user watches: its first one, and that of checkpoint.best.

@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -28,30 +27,23 @@ func TestCurves(t *testing.T) {
 		want         string
 	}{
 		{"learns", "test_accuracy", []float64{.1, .5, .6, .7}, ""},
-		{"collapse", "test_accuracy", []float64{.1, .7, .5, .4, .37}, "fallen_back worse_figure accuracy_collapsed"},
-		{"two bad values", "test_accuracy", []float64{.1, .7, .69, .4, .37}, "accuracy_collapsed"},
+		{"collapse", "test_accuracy", []float64{.1, .7, .5, .4, .37}, "fallen_back"},
+		{"two bad values", "test_accuracy", []float64{.1, .7, .69, .4, .37}, "fallen_back"},
 		{"small dips", "test_accuracy", []float64{.1, .7, .6, .6, .6}, ""},
 		{"noise of a low gain", "test_accuracy", []float64{.9, .91, .9, .89, .9}, ""},
 		{"best at the start", "test_accuracy", []float64{.5, .49, .48, .47}, "never_improved"},
 		{"rising loss", "loss", []float64{4, 2, 2.6, 2.8, 3}, "fallen_back"},
-		{"never better", "loss", []float64{4, 5, 6, 7, 8}, "worse_than_initial"},
+		{"never better", "loss", []float64{4, 5, 6, 7, 8}, "never_improved"},
+		{"worse than at first", "loss", []float64{4, 3, 3, 5}, "fallen_back"},
 		{"exploding", "loss", []float64{4, .5, 9, 9, 9}, "fallen_back loss_risen"},
-		{"flat", "loss", []float64{4, 3.999, 4, 4}, "no_gain"},
+		{"flat", "loss", []float64{4, 3.999, 4, 4}, "never_improved"},
 		{"flat, but too short", "loss", []float64{4, 4, 4}, ""},
 		{"starts at the optimum", "loss", []float64{0, 0, 0, 0}, ""},
 	} {
 		series := newSeries(c.metric != "loss", c.values...)
 		found := []finding.Finding{CheckFall(&cfg, c.metric, series, 9)}
-		var watch AccuracyWatch
-		hasCollapsed := false
-		for i, v := range c.values {
-			hasCollapsed = watch.Add(v, slices.Max(c.values[:i+1])) && series.Larger
-		}
-		if hasCollapsed {
-			found = append(found, finding.New(finding.AccuracyDrop, nil))
-		}
 		summary := record.Summary{Metrics: map[string]record.Metric{c.metric: series.Metric()}, Measures: []string{c.metric}}
-		found = append(found, Curves{&cfg, &summary, map[string]*record.Series{c.metric: series}}.ListFindings()...)
+		found = append(found, Curves{&cfg, &summary, map[string]*record.Series{c.metric: series}, found[0].Kind != ""}.CheckLearning())
 		var kinds []string
 		for _, f := range finding.Select(found...) {
 			kinds = append(kinds, string(f.Kind))

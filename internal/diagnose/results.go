@@ -35,23 +35,6 @@ func CheckDownloadLag(c *config.Config, s *record.Summary) (none finding.Finding
 	return none
 }
 
-// CheckDownloadSize finds that compress.down.kind has saved less than half of the bytes.
-func CheckDownloadSize(c *config.Config, b record.ByteCounts) (none finding.Finding) {
-	if c.Compress.Versions().Lossless() || c.Compress.Down.Format.RoundsVersions() || b.Down <= b.DownUncompressed/2 {
-		return none
-	}
-	return finding.New(finding.LargeDownloads, finding.Evidence{"percent": 100 * float64(b.Down) / float64(b.DownUncompressed)})
-}
-
-// CheckZeroUpdates finds that no committed update has changed a trainable parameter. p may be nil.
-func CheckZeroUpdates(zero, committed uint64, p *problem.Description) (none finding.Finding) {
-	hasParameters := p != nil && p.Dim > p.Means()
-	if zero == 0 || zero < committed || !hasParameters {
-		return none
-	}
-	return finding.New(finding.ZeroUpdates, finding.Evidence{"updates": zero})
-}
-
 // CheckDeclaredMetrics finds the metrics that an evaluated problem declares, and no evaluation has reported.
 func CheckDeclaredMetrics(c *config.Config, p *problem.Description, s *record.Summary) (none finding.Finding) {
 	var names []string

@@ -65,9 +65,9 @@ func TestSentences(t *testing.T) {
 func TestRendering(t *testing.T) {
 	own, _ := NewTrainerKind("odd_rate")
 	for want, f := range map[string]Finding{
-		"x never improved on the initial model's 0.5: check the data": New(NoGain, Evidence{"initial": 0.5, "advice": ""}).About("x"),
-		"x ends at NaN, worse than the initial model's 1": New(WorseThanInitial, Evidence{
-			"final": math.NaN(), "initial": 1,
+		"x never improved on the initial model's 0.5: check the data": New(NeverImproved, Evidence{"initial": 0.5, "advice": ""}).About("x"),
+		"x has risen to NaN from its best of 1 at version 2": New(LossRisen, Evidence{
+			"final": math.NaN(), "best": 1, "best_version": 2,
 		}).About("x"),
 		"client 7 failed in 1 round (0 of its updates were committed): [{name}] 100%d": New(FailedRounds,
 			Evidence{"rounds": 1, "committed": 0}).Of(7).Quoting("[{name}] 100%d"),

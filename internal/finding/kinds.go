@@ -2,26 +2,19 @@ package finding
 
 // The model does not learn. internal/diagnose has the rules.
 const (
-	NeverImproved     Kind = "never_improved"
-	NoGain            Kind = "no_gain"
-	AccuracyCollapsed Kind = "accuracy_collapsed"
-	LossRisen         Kind = "loss_risen"
-	WorseThanInitial  Kind = "worse_than_initial"
-	FallenBack        Kind = "fallen_back"
-	Overstep          Kind = "overstep"
-	ZeroUpdates       Kind = "zero_updates"
-	ZeroWeights       Kind = "zero_weights"
-	UnfinishedWarmUp  Kind = "unfinished_warm_up"
-	SolePrediction    Kind = "sole_prediction"
+	NeverImproved  Kind = "never_improved"
+	LossRisen      Kind = "loss_risen"
+	FallenBack     Kind = "fallen_back"
+	Overstep       Kind = "overstep"
+	ZeroWeights    Kind = "zero_weights"
+	SolePrediction Kind = "sole_prediction"
 )
 
 // A setting harms the run.
 const (
 	UnbalancedWeights Kind = "unbalanced_weights"
-	LongSteps         Kind = "long_steps"
 	ShortWindow       Kind = "short_window"
 	CostlyTransfers   Kind = "costly_transfers"
-	LargeDownloads    Kind = "large_downloads"
 	CoarseDownloads   Kind = "coarse_downloads"
 	LaggingDownloads  Kind = "lagging_downloads"
 	ClampedBuffer     Kind = "clamped_buffer"
@@ -103,11 +96,8 @@ const (
 	SlowClient        Kind = "slow_client"
 	SlowLink          Kind = "slow_link"
 	LateClient        Kind = "late_client"
-	IdleClient        Kind = "idle_client"
 	FailingClient     Kind = "failing_client"
 	LargeUpdates      Kind = "large_updates"
-	StaleUpdates      Kind = "stale_updates"
-	AccuracyDrop      Kind = "worse_figure"
 	SlowDisk          Kind = "slow_disk"
 	FullDisk          Kind = "full_disk"
 	ExpiringKeys      Kind = "expiring_keys"
@@ -118,14 +108,8 @@ const (
 
 // Why a run waits, or is slow.
 const (
-	Wait            Kind = "wait"       // the name is a replica.WaitCode
-	Standstill      Kind = "standstill" // the name is the evidence open
-	SlowWorker      Kind = "slow_worker"
-	SlowWorkerLink  Kind = "slow_worker_link"
-	FullWorkerLinks Kind = "full_worker_links"
-	FullNodeLink    Kind = "full_node_link"
-	FullNetwork     Kind = "full_network"
-	SlowNodeDisk    Kind = "slow_node_disk"
-	LimitingDisk    Kind = "limiting_disk"
-	LimitingDisks   Kind = "limiting_disks"
+	Wait           Kind = "wait"       // the name is a replica.WaitCode
+	Standstill     Kind = "standstill" // the name is the evidence open
+	SlowWorker     Kind = "slow_worker"
+	SlowWorkerLink Kind = "slow_worker_link"
 )

@@ -33,7 +33,7 @@ func (k Kind) IsUrgent() bool { return slices.Contains(urgentKinds, k) }
 
 // precedence lists kinds that describe one trouble, the most informative first.
 var precedence = [][]Kind{
-	{UnfinishedWarmUp, ZeroUpdates, Overstep, NeverImproved, AccuracyCollapsed, LossRisen, WorseThanInitial, NoGain},
+	{Overstep, NeverImproved, LossRisen},
 	{MostlyRefused, RefusedUpdates},
 }
 
@@ -44,25 +44,16 @@ func (k Kind) supersedes(other Kind) bool {
 	})
 }
 
-var (
-	endingPrograms = map[string]string{"who=trainer": "the trainer", "who=script": "the script of client {client}"}
-	waitedShare    = map[string]string{
-		"waited=hardly": "although the run hardly waited for it", "waited=share": "and the run waited {share} of the time for it",
-	}
-)
+var endingPrograms = map[string]string{"who=trainer": "the trainer", "who=script": "the script of client {client}"}
 
 // rules has a rule for each kind.
 var rules = joinRules(
 	scriptRules,
 	ruleGroup{rule{}, map[Kind]rule{
-		NeverImproved: {text: "{name} never improved on the initial model's {initial:%.3g}: check the data[, or {advice}]"},
-		NoGain: {text: "{name} never improved[ by more than {gain:%.2g}] on the initial model's {initial:%.3g}: check the data[, " +
+		NeverImproved: {text: "{name} never improved[ by more than {gain:%.2g}] on the initial model's {initial:%.3g}: check the data[, " +
 			"or {advice}]"},
-		AccuracyCollapsed: {text: "{name} has fallen to {final:%.3g} from its best of {best:%.3g} at version " +
-			"{best_version}[; {advice}]"},
 		LossRisen: {text: "{name} has risen to {final:%.3g} from its best of {best:%.3g} at version " +
 			"{best_version}[; {advice}]"},
-		WorseThanInitial: {text: "{name} ends at {final:%.3g}, worse than the initial model's {initial:%.3g}[; {advice}]"},
 		FallenBack: {text: "by version {version} {name} has fallen back to {value:%.3g} from its best of {best:%.3g} at version " +
 			"{best_version}[; {advice}]"},
 		Overstep: {
@@ -74,8 +65,6 @@ var rules = joinRules(
 					"from one to the next",
 			},
 		},
-		ZeroUpdates: {text: "all {updates} updates were zero, so the saved model is the initial one: check that the trainer " +
-			"trains the model that weir gives it, not a copy, with a learning rate above 0"},
 		ZeroWeights: {
 			text: "all {updates} updates have had the weight 0, so the model is the initial one: {cause}",
 			phrases: map[string]string{
@@ -84,16 +73,12 @@ var rules = joinRules(
 					"return weir.TrainResult(loss, samples, steps), or choose aggregate.weights share",
 			},
 		},
-		UnfinishedWarmUp: {text: "no update changed the model: aggregate.combine clip needs updates of {needed} clients first, " +
-			"and {heard} sent one; run for longer, or bring more clients"},
 		SolePrediction: {text: "the model predicts the class {class} for every sample, so its accuracy is only the share " +
 			"of that class"},
 	}},
 	ruleGroup{rule{}, map[Kind]rule{
 		UnbalancedWeights: {text: "by version {version} the aggregation weights sum to {sum:%.2g} on average instead of 1, so " +
 			"server steps are too {direction}; with aggregate.weights=share they always sum to 1"},
-		LongSteps: {text: "by version {version} server steps are {rate:%.2g} times as large as the aggregated update, on average " +
-			"over {versions} versions, through outer.lr and the optimiser's state"},
 		ShortWindow: {text: "aggregate.window {window} is too short for these rounds: by version {version} most updates weigh " +
 			"over 1, so the model overshoots (client {client} takes {cycle}, and weighs {weight:%.3g})"},
 		CostlyTransfers: {
@@ -105,8 +90,6 @@ var rules = joinRules(
 				"remedy=model":  "train fewer parameters, as with LoRA",
 			},
 		},
-		LargeDownloads: {text: "compress.down left downloads at {percent}% of their size, since new clients and those that missed " +
-			"many versions get the whole model, as compress.down.format encodes it"},
 		CoarseDownloads: {text: "compress.down.format {format} is coarse for steps this small: rounding changes the saved model " +
 			"by {percent}% of the distance travelled; if the metrics are worse than in a run without that key, remove it"},
 		LaggingDownloads: {text: "compress.down has not published all of the training: the saved model lags behind the server's " +
@@ -118,14 +101,12 @@ var rules = joinRules(
 	}},
 	ruleGroup{rule{}, map[Kind]rule{
 		MostlyRefused: {text: "{clients}, with {percent:%.2g}% of the data, barely contribute{s} to the model: {dropped} updates were " +
-			"refused as too large, and {committed} committed; if the updates are legitimate, raise aggregate.max_norm (0 " +
-			"disables the limit)"},
+			"refused as too large, and {committed} committed; {advice}"},
 		MostlyLate: {text: "{clients}, with {percent:%.2g}% of the data, barely contribute{s} to the model: {dropped} updates arrived " +
 			"too late, and {committed} committed; {advice}"},
-		RefusedUpdates: {text: "the norm bound refused {updates:update} of {clients} as too large; if the updates are legitimate, " +
-			"raise aggregate.max_norm (0 disables the limit)"},
+		RefusedUpdates: {text: "the norm bound refused {updates:update} of {clients} as too large; {advice}"},
 		WouldBeExcluded: {
-			text: "a cluster would now exclude client {client}, since {updates} of its updates have exceeded aggregate.max_norm; " +
+			text: "a cluster would now exclude client {client}, since {updates} of its updates were too large; " +
 				"the simulation keeps it",
 			isPlain: true,
 		},
@@ -311,20 +292,15 @@ var rules = joinRules(
 		SlowLink: {text: "client {client}'s transfers take {ratio:%.1f}x longer since round {since} ({now}, was {before}): check " +
 			"the network link and the machine of {worker}"},
 		LateClient: {text: "client {client}'s updates have arrived too late to count since round {since}: {advice}"},
-		IdleClient: {text: "client {client} is available but was not selected while the others were selected " +
-			"{count} times each"},
 		FailingClient: {text: "client {client} failed in round {round}: {quote}; {limit} consecutive failures would exclude it " +
 			"from the run"},
 		LargeUpdates: {
-			text: "client {client} on {worker}: {count} updates were refused as too large (aggregate.max_norm): {next}",
+			text: "client {client} on {worker}: {count} updates were refused as too large[ ({key})]: {next}",
 			phrases: map[string]string{
 				"next=check":   "check its data and its trainer",
 				"next=restart": "the client is excluded until {worker} is restarted",
 			},
 		},
-		StaleUpdates: {text: "mean staleness has risen to {now} versions since version {since} (was {before})"},
-		AccuracyDrop: {text: "{label} fell to {value} by version {version}, from a best of {best}: checkpoint.best={name} keeps " +
-			"the best model"},
 		SlowDisk: {text: "the disk of {machine} syncs {ratio}x slower since version {since} ({now}, was {before}): check what " +
 			"else is writing to it"},
 		FullDisk: {text: "the disk of {machine} has {free} left: free some space; a node stalls while its disk is full"},
@@ -351,28 +327,9 @@ var rules = joinRules(
 				"open=window":     "the next version, which is not due yet",
 			},
 		},
-		SlowWorker: {
-			text:    "Worker {machine} computes slowly (a round takes {duration}, against {median} on the median worker)[, {waited}]",
-			phrases: waitedShare,
-		},
-		SlowWorkerLink: {
-			text: "The link of worker {machine} is slow (a round's transfers take {duration}, against {median} on the median " +
-				"worker)[, {waited}]",
-			phrases: waitedShare,
-		},
-		FullWorkerLinks: {text: "Each worker's own link is full at about {rate}[, {waited}]", phrases: waitedShare},
-		FullNodeLink:    {text: "The link of node {machine} is full at {rate}[, {waited}]", phrases: waitedShare},
-		FullNetwork: {
-			text: "The network is full at {rate} (the limit of node {machine}'s link, or of all workers' links together)[, " +
-				"{waited}]",
-			phrases: waitedShare,
-		},
-		SlowNodeDisk: {
-			text:    "The disk of node {machine} is slow (a write takes {duration}, against {median} on the median node)[, {waited}]",
-			phrases: waitedShare,
-		},
-		LimitingDisk:  {text: "The disk of node {machine} takes {duration} for a write[, {waited}]", phrases: waitedShare},
-		LimitingDisks: {text: "Each node's disk takes about {duration} for a write[, {waited}]", phrases: waitedShare},
+		SlowWorker: {text: "Worker {machine} computes slowly (a round takes {duration}, against {median} on the median worker)"},
+		SlowWorkerLink: {text: "The link of worker {machine} is slow (a round's transfers take {duration}, against {median} on the " +
+			"median worker)"},
 	}},
 )
 

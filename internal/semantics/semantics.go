@@ -146,11 +146,11 @@ const (
 	LoggedPlans Behaviour = Release0100
 	// GuardedScripts keeps outliers and outdated updates out of a prepared script's model, and undoes an explosion.
 	GuardedScripts Behaviour = Release0100
-	// RuinedRunsFail takes a final loss far above the best one for a divergence.
+	// RuinedRunsFail takes a final loss far above the best one for a divergence, and fails a run whose model no update has changed.
 	RuinedRunsFail Behaviour = Release0100
 	// DirectionsByWords takes a metric's direction from whole words of its name, and lets no metric without one decide.
 	DirectionsByWords Behaviour = Release0100
-	// BestByDefault keeps a program's best model without checkpoint.best.
+	// BestByDefault keeps the best model without checkpoint.best.
 	BestByDefault Behaviour = Release0100
 	// ProvenTestSets lets a partial evaluation end a run only after all clients have agreed on a trained model.
 	ProvenTestSets Behaviour = Release0100
