@@ -215,7 +215,7 @@ def test_rounds_report_any_metrics(config, tmp_path):
 def test_rounds_get_the_rate_of_the_schedule(config, tmp_path):
     class Telling(Share):
         def work(self, client, x, round):
-            return x, weir.Report(None, 1, lr=round.local["lr"])
+            return super().work(client, x, round)[0], weir.Report(None, 1, lr=round.local["lr"])
 
     falls = {"local.lr": 8, "local.schedule": {"kind": "step", "factor": 0.5}, "stop.versions": 3}
     rows = weir.simulate(Telling, config, set=falls, out=tmp_path / "run").updates()
@@ -225,7 +225,7 @@ def test_rounds_get_the_rate_of_the_schedule(config, tmp_path):
 def test_a_resumed_run_takes_a_new_rate(config, tmp_path):
     class Telling(Share):
         def work(self, client, x, round):
-            return x, weir.Report(None, 1, lr=round.local["lr"])
+            return super().work(client, x, round)[0], weir.Report(None, 1, lr=round.local["lr"])
 
     weir.simulate(Telling, config, set={"local.lr": 8, "stop.versions": 2}, out=tmp_path / "run")
     later = {"local.lr": 0.5, "stop.versions": 4}

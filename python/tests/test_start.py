@@ -30,11 +30,14 @@ def measure(model: nn.Module) -> dict[str, float]:
 
 
 class Head(weir.Trainer):
+    step = 0.01
+
     def setup(self, run):
         self.model = make_model()
 
     def work(self, client, round):
         self.model(INPUTS)
+        self.model[2].bias.data += self.step
         return weir.Report(1.0, 16)
 
     def evaluate(self):
@@ -79,8 +82,9 @@ def test_version_0_is_the_model_of_the_file(config, trained, dtype):
 
 
 def test_changed_statistics_do_not_hide_that_nothing_is_trained(config):
+    still = type("Still", (Head,), {"step": 0})
     with pytest.raises(RuntimeError, match="updates were zero"):
-        weir.simulate(Head, config, out=config.parent / "out", progress=False)
+        weir.simulate(still, config, out=config.parent / "out", progress=False)
     assert weir.read(config.parent / "out").model()["1.running_mean"].any()
 
 
