@@ -70,7 +70,7 @@ func (c Curves) checkAccuracy() (none finding.Finding) {
 }
 
 // A loss has risen if both its final value and its recent mean exceed its best value minLossIncreaseRatio
-// times. Below minRisenLoss such a factor is noise around 0.
+// times. Below minRisenLoss, or minHarmFraction of its initial value, such a factor is noise around 0.
 const (
 	minLossIncreaseRatio = 5
 	minRisenLoss         = 0.01
@@ -83,7 +83,11 @@ func (c Curves) checkLossIncrease() (none finding.Finding) {
 		if !isLoss || m.Evaluations < minEvaluations {
 			continue
 		}
-		if m.Best > 0 && min(m.Final, m.Last10Mean) > max(minLossIncreaseRatio*m.Best, minRisenLoss) {
+		limit := max(minLossIncreaseRatio*m.Best, minRisenLoss)
+		if s := c.Series[name]; hasBaseline(name, s) {
+			limit = max(limit, minHarmFraction*s.Initial)
+		}
+		if m.Best > 0 && min(m.Final, m.Last10Mean) > limit {
 			return newCurveFinding(finding.LossRisen, name, c.Config,
 				finding.Evidence{"final": m.Final, "best": m.Best, "best_version": m.AtBestVersion})
 		}

@@ -36,6 +36,7 @@ func TestCurves(t *testing.T) {
 		{"never better", "loss", []float64{4, 5, 6, 7, 8}, "never_improved"},
 		{"worse than at first", "loss", []float64{4, 3, 3, 5}, "fallen_back"},
 		{"exploding", "loss", []float64{4, .5, 9, 9, 9}, "fallen_back loss_risen"},
+		{"noise around 0", "loss", []float64{1.4, .0016, .013, .013, .013}, ""},
 		{"flat", "loss", []float64{4, 3.999, 4, 4}, "never_improved"},
 		{"flat, but too short", "loss", []float64{4, 4, 4}, ""},
 		{"starts at the optimum", "loss", []float64{0, 0, 0, 0}, ""},
