@@ -17,8 +17,11 @@ os.environ["PYTHONPATH"] = f"{HERE.parent}/python:{HERE.parent}/python/tests/sta
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Declares the mark of the slow tests."""
+    """Declares the marks of the slow tests and of the unhealthy runs."""
     config.addinivalue_line("markers", "full: takes too long for each change")
+    config.addinivalue_line(
+        "markers", "warns: cuts a run short, or makes it learn badly on purpose"
+    )
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
@@ -28,10 +31,11 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 
 @pytest.fixture
-def sim(tmp_path: Path) -> Callable[..., weir.Record]:
+def sim(tmp_path: Path, request: pytest.FixtureRequest) -> Callable[..., weir.Record]:
     """Returns a function that simulates an example's config, with changes to its keys.
 
-    With `by="up"` a cluster runs it.
+    With `by="up"` a cluster runs it. The run must print no warning, unless it has changes and
+    belongs to an experiment: a test with the mark `full` or `warns`.
     """
     try:
         program = binary()
@@ -46,6 +50,8 @@ def sim(tmp_path: Path) -> Callable[..., weir.Record]:
             [*command, *(f"--set={c}" for c in changes)], capture_output=True, text=True
         )
         assert run.returncode == 0, run.stderr
+        is_experiment = any(map(request.node.get_closest_marker, ("full", "warns")))
+        assert (changes and is_experiment) or "warning:" not in run.stderr + run.stdout, run.stderr
         return weir.read(out)
 
     return simulate

@@ -84,6 +84,7 @@ def test_method_learns(name, tmp_path, monkeypatch):
     assert reward["best"] > 3 * record.versions()["reward"][0]
 
 
+@pytest.mark.warns
 def test_ratios_come_from_the_staleness_of_the_run(sim):
     def simulate_ess(*changes):
         record = sim("gymnasium/vcpo.yaml", "stop.versions=8", *changes)

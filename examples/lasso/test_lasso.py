@@ -1,4 +1,5 @@
 import numpy as np
+import pytest
 
 from lasso import LAMBDA, make_data, solve_centrally
 
@@ -12,6 +13,7 @@ def test_reference_solution_meets_the_optimality_conditions():
     assert abs(slope)[x == 0].max() <= LAMBDA
 
 
+@pytest.mark.warns
 def test_pdhg_finds_the_solution_only_if_every_update_counts(sim):
     def simulate_distance(*changes):
         record = sim("lasso/pdhg.yaml", "stop.versions=45", *changes)

@@ -41,6 +41,6 @@ def test_a_script_runs_alone_and_with_weir(tmp_path, command, library, data_set,
         capture_output=True,
         text=True,
     )
-    assert ended.returncode == 0, ended.stderr
+    assert ended.returncode == 0 and "weir: warning:" not in ended.stderr, ended.stderr
     assert (tmp_path / written).exists()
     assert json.loads((tmp_path / "run/summary.json").read_text())["best_model"]

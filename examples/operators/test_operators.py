@@ -35,7 +35,10 @@ def test_auction_finds_the_best_assignment(sim: Sim, seed: int) -> None:
     assert summary["metrics"]["benefit"]["final"] == best
 
 
-@pytest.mark.parametrize(("loss", "answer"), [("martingale", (1, 0)), ("td", (1, -1.75))])
+@pytest.mark.parametrize(
+    ("loss", "answer"),
+    [("martingale", (1, 0)), pytest.param("td", (1, -1.75), marks=pytest.mark.warns)],
+)
 def test_only_the_martingale_loss_finds_the_value(
     sim: Sim, loss: str, answer: tuple[float, float]
 ) -> None:
@@ -49,6 +52,7 @@ def test_hopfield_retrieves_in_one_version(sim: Sim) -> None:
 
 
 @pytest.mark.parametrize("name", ["kmeans", "distill", "auction", "martingale", "hopfield"])
+@pytest.mark.warns
 def test_a_cluster_makes_the_same_model(sim: Sim, name: str) -> None:
     short = f"operators/{name}.yaml", ONE, "stop.versions=10"
     assert sim(*short, by="up").summary["model_digest"] == sim(*short).summary["model_digest"]
