@@ -248,7 +248,7 @@ func TestInvalidGameConfigsAreRefused(t *testing.T) {
 	}
 	c = loadGameConfig(t, `{"gain": [[[0]]], "noise": [[1]], "budget": [1]}`, text)
 	if _, err := c.OpenProblem(context.Background(), problem.Machine{}); err == nil ||
-		!strings.Contains(err.Error(), "gain[0][0][0]: 0: the direct gain must be above 0") {
+		!strings.Contains(err.Error(), "gain[0][0]: is 0 on all carriers") {
 		t.Errorf("%v", err)
 	}
 }

@@ -118,7 +118,7 @@ func drawSelectiveFading(gain []float64, r *rand.Rand) {
 	}
 	for k, h := range fourier.NewCmplxFFT(len(taps)).Coefficients(nil, taps) {
 		size := cmplx.Abs(h)
-		gain[k] = max(size*size, 1e-12) // a perfect notch would make the direct gain 0, which is invalid
+		gain[k] = max(size*size, 1e-12) // a perfect notch would disable the carrier
 	}
 }
 

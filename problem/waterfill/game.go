@@ -92,6 +92,24 @@ func checkNonNegative(v float64) error {
 	return nil
 }
 
+// maskDeadCarriers gives a user no power where its direct gain is 0. It returns gains that have 1 there, since others divide by them.
+func (g *Game) maskDeadCarriers(q int, direct []float64) []float64 {
+	if !slices.Contains(direct, 0) {
+		return direct
+	}
+	direct, mask := slices.Clone(direct), slices.Clone(g.carrierPowerLimits[q])
+	if mask == nil {
+		mask = slices.Repeat([]float64{math.Inf(1)}, g.Carriers)
+	}
+	for k, v := range direct {
+		if v == 0 {
+			direct[k], mask[k] = 1, 0
+		}
+	}
+	g.carrierPowerLimits[q] = mask
+	return direct
+}
+
 func (g *Game) addReceiver(c Channel, q int) error {
 	direct := c.Gain(q, q)
 	if direct == nil {
@@ -100,11 +118,12 @@ func (g *Game) addReceiver(c Channel, q int) error {
 	if err := g.checkRow(direct, "gain[%d][%d]", q, q); err != nil {
 		return err
 	}
+	if !slices.ContainsFunc(direct, func(v float64) bool { return v > 0 }) {
+		return fmt.Errorf("gain[%d][%d]: is 0 on all carriers: the direct gain must be above 0 on one", q, q)
+	}
+	given := direct
+	direct = g.maskDeadCarriers(q, given)
 	for k, v := range direct {
-		if v == 0 {
-			return fmt.Errorf("gain[%d][%d][%d]: 0: the direct gain must be above 0 (to disable a carrier for user %d, set its mask to 0)", q, q,
-				k, q)
-		}
 		g.normalisedNoise[q][k] /= v
 		if math.IsInf(g.normalisedNoise[q][k], 0) {
 			return fmt.Errorf("gain[%d][%d][%d]: %v: is too small: the noise divided by it overflows", q, q, k, v)
@@ -125,7 +144,9 @@ func (g *Game) addReceiver(c Channel, q int) error {
 		}
 		interferes := false
 		for k := range gain {
-			gain[k] /= direct[k]
+			if gain[k] /= direct[k]; given[k] == 0 { // the user does not listen there
+				gain[k] = 0
+			}
 			if math.IsInf(gain[k], 0) {
 				return fmt.Errorf("gain[%d][%d][%d]: %v: is too small relative to gain[%d][%d][%d]", q, q, k, direct[k], q, r, k)
 			}

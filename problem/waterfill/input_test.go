@@ -40,8 +40,8 @@ func TestWrongGames(t *testing.T) {
 			`line 1: gain[0][1][1]: invalid character 'N' at start of value` + like,
 		},
 		{
-			`{"gain": [[[1,1],[0,0]],[[0,0],[1,0]]]` + rest + `}`,
-			"gain[1][1][1]: 0: the direct gain must be above 0 (to disable a carrier for user 1, set its mask to 0)",
+			`{"gain": [[[1,1],[0,0]],[[0,0],[0,0]]]` + rest + `}`,
+			"gain[1][1]: is 0 on all carriers: the direct gain must be above 0 on one",
 		},
 		{
 			`{"gain": [[[1e-300,1],[1e300,0]],[[0,0],[1,1]]]` + rest + `}`,
@@ -300,4 +300,15 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestACarrierWithoutGainGetsNoPower(t *testing.T) {
+	gain := func(int, int) []float64 { return []float64{1, 0.5, 0} }
+	g, err := New(Channel{Users: 1, Carriers: 3, Gain: gain, Noise: [][]float64{{1, 1, 1}}, Budget: []float64{2}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if mask := g.carrierPowerLimits[0]; mask[2] != 0 || mask[1] < 2 {
+		t.Errorf("the mask is %v", mask)
+	}
 }
