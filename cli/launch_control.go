@@ -286,7 +286,7 @@ func (c *launchFetchCmd) reportOutcome(
 	if outcome == nil && !hasEnded(loaded.Summary) {
 		outcome = errors.New("the workers have finished, but no node has written its record yet: repeat this command")
 	}
-	if outcome == nil {
+	if outcome = cmp.Or(outcome, setFirstStageAside(loaded)); outcome == nil {
 		printHeadlineMetrics(term.Err, loaded)
 		if stop, err := config.StopOf(loaded.Config); err == nil && stop.Steps > 0 {
 			fmt.Fprintf(term.Err, "  %-19s %d of %d\n", "steps", loaded.Summary.Steps, stop.Steps)
@@ -327,7 +327,7 @@ func printDeliveredFiles(out io.Writer, l *record.Loaded) {
 			fmt.Fprintf(out, "  %-19s %s\n", label, filepath.Join(l.Dir, folder))
 		}
 	}
-	if best := l.Summary.BestModel; best != nil {
+	if best := l.Summary.BestModel; best != nil && runfolder.PathExists(l.Dir, best.File) {
 		fmt.Fprintf(out, "  %-19s %s, of %s\n", "best model", filepath.Join(l.Dir, best.File), report.NameVersion(l, best.Version))
 	}
 	fmt.Fprintln(out, "next: "+suggestLoading(l.Dir))

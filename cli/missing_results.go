@@ -16,6 +16,14 @@ var lostEndingKinds = []finding.Kind{
 	"trainer:export_failed", "trainer:script_terminated", "trainer:checkpoints_not_copied",
 }
 
+// setFirstStageAside moves the models of a run whose script has trained a further stage by itself, which they lack.
+func setFirstStageAside(l *record.Loaded) error {
+	if !slices.ContainsFunc(l.Summary.Findings, func(f finding.Finding) bool { return f.Kind == "trainer:training_after_run" }) {
+		return nil
+	}
+	return record.SetFirstStageAside(l.Dir)
+}
+
 // checkWholeResult returns an error if a run has trained to its end, but a part of its result is missing. All machines of a
 // prepared script write the same files, so the failure of one does no harm if the delivered script is whole.
 func checkWholeResult(l *record.Loaded, script delivery.Script) error {

@@ -101,7 +101,7 @@ func (c *nodesCollectCmd) collect(term console.Terminal) error {
 func (c *nodesCollectCmd) printWarnings(out io.Writer, s *record.Summary) {
 	shown, omitted := cmp.Or(c.shown, new(finding.Shown)), 0
 	for _, f := range s.ListFindings() {
-		if c.earlier.Has(f) && !f.Kind.IsDataDifference() && shown.Add(f) {
+		if c.earlier.Has(f) && f.Kind != finding.MetricsDiffer && shown.Add(f) {
 			omitted++
 		}
 	}

@@ -95,7 +95,7 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 		if loaded, err = addDoubt(loaded, script); err != nil {
 			return err
 		}
-		scriptErr = script.CheckStatus(j.Dir)
+		scriptErr = cmp.Or(setFirstStageAside(loaded), script.CheckStatus(j.Dir))
 	}
 	if c.Resume != "" { // the stored config already includes the overrides
 		j.RerunCommand = display.FormatCommand("sim", filepath.Join(j.Dir, "config.yaml"), nil)

@@ -319,6 +319,9 @@ func suggestNextCommand(j *runfolder.Run) string {
 
 // suggestLoading says how to load a run's model. The run has saved only the tensors that it has trained.
 func suggestLoading(dir string) string {
+	if runfolder.PathExists(dir, record.FirstStageFolder) {
+		return "load the script's own checkpoint: the models in " + filepath.Join(dir, record.FirstStageFolder) + " lack its later training"
+	}
 	which, argument := "final", ""
 	if runfolder.PathExists(dir, filepath.Join("models", "best.safetensors")) {
 		which, argument = "best", `, "best"`

@@ -145,6 +145,9 @@ func (c *upCmd) Run(ctx context.Context, term console.Terminal) error {
 		return err
 	}
 	runfolder.SettleModelBackup(r.dir, checkRunResult(loaded.Summary) == nil, p.PrintNotice)
+	if err := setFirstStageAside(loaded); err != nil {
+		return err
+	}
 	j.RerunCommand = display.FormatCommand("up", cmp.Or(c.Config, filepath.Join(r.dir, "config.yaml")), c.Set)
 	if c.Resume != "" { // the stored config already includes the overrides
 		j.RerunCommand = display.FormatCommand("up", filepath.Join(r.dir, record.ConfigFile), nil)

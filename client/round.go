@@ -63,9 +63,9 @@ func (c *Client[T]) PredictStart(r Rules, o outer.Optimiser, newest, before *led
 }
 
 // CompleteRound scales the update of a shortened round. The round fails if the run depends on its
-// steps, and its report has none.
+// steps, and its report has none. A prepared script reports none where its update must not count.
 func CompleteRound[T vec.Float](r Rules, codec *compress.Codec[T], round *problem.Round, report *problem.Report, delta []T) error {
-	if report.Steps == 0 && r.stepsKey != "" {
+	if _, isScript := report.Metrics.Get(problem.EndMetric); report.Steps == 0 && r.stepsKey != "" && !isScript {
 		what := r.stepsKey + " needs the optimiser steps of each round, but the trainer reports none: return weir.TrainResult(loss, samples, steps)"
 		return &problem.Failure{What: what, Err: errors.New(what)}
 	}

@@ -88,6 +88,7 @@ func (c Config) problemRun(on problem.Machine) problem.Run {
 		Target: c.Stop.Target.Metric, Best: c.Checkpoint.Best,
 		Local: c.localSettings(), Rules: problem.RulesNumbered(uint8(c.Rules())),
 	}
+	r.Machines = c.Clients.Count
 	r.OwnData, r.MustValidate = c.Clients.OwnData, !c.Clients.OwnData || c.IsSet("evaluate.by")
 	r.IsUnlimited, r.StatesPartition = c.Stop == Stop{}, c.IsSet("problem.partition")
 	by, selects := c.Selection.Rule.(selection.ByProgram)
@@ -198,7 +199,7 @@ func Open[T problem.Float](ctx context.Context, c Config, on problem.Machine) (p
 // DescribeData returns the summary of a problem's data, for display.
 func (c *Config) DescribeData(d *problem.Description) string {
 	if d.Timeline != nil {
-		return "every machine shuffles all of the script's data"
+		return "the script reads its data on every machine"
 	}
 	if w := c.Aggregate.Weights; d.Unweighted && (w == aggregate.Samples{} || w == aggregate.Steps{}) { // they need no sizes
 		return "the trainer reports no sample counts of its clients' data"

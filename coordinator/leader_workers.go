@@ -153,11 +153,8 @@ func (l *leader[T]) renewSession(h *protocol.Hello, s protocol.Sync) protocol.Sy
 	w.recordScripts(h.Scripts)
 	w.nanosSinceJoin.Store(h.Joined)
 	w.lacksFinalModel, w.passingFindings = h.LacksFinalModel, l.findings.relayWorker(h)
-	if state.Problem != nil {
-		s.Frozen = state.Problem.FrozenDigest
-		if !w.hasDataSample || h.Since == (protocol.ExchangeID{}) { // the second follows a lost reply
-			s.DataSample, w.hasDataSample = state.Problem.DataSample, true
-		}
+	if state.Problem != nil && (!w.hasDataSample || h.Since == (protocol.ExchangeID{})) { // the last follows a lost reply
+		s.DataSample, w.hasDataSample = state.Problem.DataSample, true
 	}
 	s.Rival, w.unreportedRejectedProcess = w.unreportedRejectedProcess, ""
 	if h.Clock.Time == w.lastReplyTime { // otherwise the reply was lost or came from another leader

@@ -5,16 +5,20 @@ import (
 	"testing"
 )
 
-func TestOnlySharedSamplesAreCompared(t *testing.T) {
-	reference := NewDataSample(0, map[string][]float64{"image": {1, 2, 3}, "label": {7, 8, 9}})
-	if err := NewDataSample(1, map[string][]float64{"image": {1.001, 2}, "path": {5}}).Compare(reference); err != nil {
-		t.Error(err)
-	}
-	if err := NewDataSample(1, nil).Compare(reference); err != nil {
-		t.Error(err)
-	}
-	err := NewDataSample(2, map[string][]float64{"label": {7, 9, 8}}).Compare(reference)
-	if err == nil || !strings.Contains(err.Error(), "client 2 differs from that of client 0, at 2 of 3") {
-		t.Errorf("got %v", err)
+func TestOnlyComparableSamplesThatDifferAreRefused(t *testing.T) {
+	type fields = map[string][]float64
+	reference := NewDataSample(0, fields{"image": {1, 2, 3}, "label": {7, 8, 9}}, fields{"words.weight": {1, 2}})
+	for _, c := range []struct {
+		data, frozen fields
+		want         string
+	}{
+		{fields{"image": {1.001, 2}, "path": {5}}, fields{"words.weight": {1.001, 2}}, ""},
+		{nil, nil, ""},
+		{fields{"label": {7, 9, 8}}, nil, "machine 2 differ from those of machine 0, at 2 of 3"},
+		{nil, fields{"words.weight": {1, 3}}, "differ between the processes, in words.weight"},
+	} {
+		if why := NewDataSample(2, c.data, c.frozen).Difference(reference); !strings.Contains(why, c.want) || (why == "") != (c.want == "") {
+			t.Errorf("%v and %v: the difference is %q, want %q", c.data, c.frozen, why, c.want)
+		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"sync"
 
-	"weir/internal/finding"
 	"weir/internal/json"
 	"weir/kind"
 )
@@ -56,13 +55,13 @@ type Description struct {
 	OpenMetrics bool `json:",omitzero"`
 	// HasLooseDirections follows from the run's semantics version: see WithLooseDirections.
 	HasLooseDirections bool `json:"-"`
-	// FrozenDigest identifies the model's frozen parameters, or is empty. A difference is only warned of.
+	// FrozenDigest is only in descriptions that releases up to 0.9.0 have stored. DataSample has taken its place.
 	FrozenDigest string `json:",omitzero"`
 	// CanOverlap is true if the run has Local.HasAutoOverlap, and the problem follows Round.Overlap.
 	CanOverlap bool `json:",omitzero"`
 	// Timeline is that of a script that calls weir.prepare, or nil.
 	Timeline *Timeline `json:",omitzero"`
-	// DataSample is that of such a script, or nil.
+	// DataSample is that of a program, or nil.
 	DataSample *DataSample `json:",omitzero"`
 	// WantsFinalModel is true if the problem's programs get the run's result: see Finish.
 	WantsFinalModel bool `json:"-"`
@@ -301,14 +300,6 @@ func (d *Description) hashJSON() string {
 	}
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:16])
-}
-
-// CompareFrozen returns a warning if d's frozen parameters differ from those with the given digest.
-func (d *Description) CompareFrozen(digest string) error {
-	if d.FrozenDigest == "" || digest == "" || d.FrozenDigest == digest {
-		return nil
-	}
-	return finding.New(finding.FrozenDiffers, nil)
 }
 
 // Difference explains how d differs from the run's description. It returns "" if they match.

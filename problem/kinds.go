@@ -57,6 +57,7 @@ type Planned interface {
 type Run struct {
 	Name       string
 	Clients    int
+	Machines   int // the clients with which the run begins; Clients includes those that may be added
 	Seed       uint64
 	Local      Local
 	Validation bool   // evaluate on a part of the training data that is held out from the clients

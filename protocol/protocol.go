@@ -195,8 +195,6 @@ type Sync struct {
 	NeedsAllClients bool `json:",omitzero"`
 	// MaxUngrantedBytes is the size above which an update needs an UploadRequest; 0 if none does.
 	MaxUngrantedBytes int `json:",omitzero"`
-	// Frozen is the FrozenDigest of the run's problem.
-	Frozen string `json:",omitzero"`
 	// DataSample is that of the run's problem, in the first reply that can have it, and after a lost one.
 	DataSample *problem.DataSample `json:",omitzero"`
 	// Schema answers Hello.Table; it is nil until the sites have agreed.

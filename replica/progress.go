@@ -56,9 +56,11 @@ type progressDecision[T vec.Float] struct {
 
 func (d *progressDecision[T]) decideProgress() Progress {
 	l := d.run.Ledger
-	switch {
+	switch sameBatches := d.run.FindSameBatchesFailure(); {
 	case l.Stopped() != "":
 		return d.decideEnding()
+	case sameBatches != "":
+		return newStop(Failure(sameBatches))
 	case d.facts.Failure != "":
 		return newStop(d.facts.Failure)
 	case !l.Started():

@@ -47,6 +47,18 @@ func (s scriptTimeline[T]) recordRound(c *ledger.Command, report *protocol.Repor
 	}
 }
 
+// FindSameBatchesFailure returns why the run of a prepared script must not continue, or "".
+func (r *Run[T]) FindSameBatchesFailure() string {
+	if r.config.Problem.IsPrepared() && semantics.Has(r.Ledger.Rules(), semantics.SameBatchesFail) {
+		for _, f := range r.Journal.Findings {
+			if f.Kind == finding.SameBatches {
+				return f.String()
+			}
+		}
+	}
+	return ""
+}
+
 // recordBoundary notes a decision's version if the scripts validate it.
 func (s scriptTimeline[T]) recordBoundary(d *ledger.Decision) {
 	if r, c := s.run, d.Commit; c != nil && s.isAtBoundary() {

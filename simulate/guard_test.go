@@ -263,6 +263,17 @@ func TestOlderRulesHaveNoGuard(t *testing.T) {
 	}
 }
 
+func TestMachinesWithTheSameBatchesEndTheRun(t *testing.T) {
+	p := newLinearPlan(3)
+	p.FirstBatches = 7
+	if _, err := Run(t.Context(), p.load(t), Options{}); err == nil || !strings.Contains(err.Error(), "give the model the same inputs") {
+		t.Errorf("the error is %v", err)
+	}
+	if _, err := Run(t.Context(), p.load(t).UnderRules(semantics.Release090), Options{}); err != nil {
+		t.Errorf("under older rules: %v", err)
+	}
+}
+
 // The guard's state and the good version are part of a checkpoint.
 func TestAGuardedRunResumesExactly(t *testing.T) {
 	p := newLinearPlan(8)

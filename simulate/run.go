@@ -361,7 +361,11 @@ func (r *run[T]) admit(f *flight[T]) (*ledger.Decision, error) {
 	if r.config.Local.Overlap > 0 && !r.config.PlansRounds() { // the round may have begun before its assignment
 		at.Assigned = min(at.Assigned, at.Started)
 	}
-	return d, r.replica.Journal.Arrived(&c, d, &report, at, f.update.Size())
+	err = r.replica.Journal.Arrived(&c, d, &report, at, f.update.Size())
+	if why := r.replica.FindSameBatchesFailure(); err == nil && why != "" {
+		err = errors.New(why)
+	}
+	return d, err
 }
 
 // executeDecision starts the rounds that the ledger assigned, then evaluates and records any new

@@ -32,6 +32,8 @@ type script struct {
 	Gradient              float64
 	FaultyClient, FaultAt int
 	IsFaultLasting        bool
+	// FirstBatches is the checksum that all clients report, if it is not 0.
+	FirstBatches float64
 }
 
 func init() {
@@ -266,6 +268,9 @@ func (p *openScript) Work(_ context.Context, r problem.Round, x, delta []float32
 	state, err := binary.Append(nil, binary.LittleEndian, s.all)
 	metrics := problem.Metrics{{Name: problem.EndMetric, Value: float64(b.Spent + b.Span)}}
 	metrics = append(metrics, problem.Metric{Name: problem.GradientRMSMetric, Value: math.Sqrt(s.means[1])})
+	if p.FirstBatches > 0 {
+		metrics = append(metrics, problem.Metric{Name: problem.FirstBatchesMetric, Value: p.FirstBatches})
+	}
 	return problem.Report{Unmeasured: true, Steps: early + own, Samples: early + own, State: state, Metrics: metrics}, err
 }
 

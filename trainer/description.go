@@ -40,10 +40,11 @@ type modelDescription struct {
 	Unweighted bool          `json:"unweighted"`
 	Metrics    []metricSpec  `json:"metrics"`
 	Start      warmStartInfo `json:"start"`
-	// OpenMetrics, Frozen and Finishes are OpenMetrics, FrozenDigest and WantsFinalModel of problem.Description.
-	OpenMetrics bool   `json:"open_metrics"`
-	Frozen      string `json:"frozen"`
-	Finishes    bool   `json:"finishes"`
+	// OpenMetrics and Finishes are OpenMetrics and WantsFinalModel of problem.Description.
+	OpenMetrics bool `json:"open_metrics"`
+	Finishes    bool `json:"finishes"`
+	// FrozenSample is problem.DataSample.Frozen.
+	FrozenSample map[string][]float64 `json:"frozen_sample"`
 	// Privacy repeats that field of welcome if the program will follow the privacy plan.
 	Privacy string `json:"privacy"`
 	// Functions lists the user's functions that the program serves: combine and select.
@@ -52,7 +53,7 @@ type modelDescription struct {
 	Timeline *timelineDescription `json:"timeline"`
 }
 
-// timelineDescription has the timeline, which must be the same in all processes, and what may differ with a warning.
+// timelineDescription has the timeline, which must be the same in all processes, and a sample of the data, which must be nearly so.
 type timelineDescription struct {
 	problem.Timeline
 	DataSample map[string][]float64 `json:"data_sample"`
@@ -135,7 +136,7 @@ func (d *modelDescription) toProblemDescription(clients int, hosted ...uint32) (
 	}
 	p := &problem.Description{Dim: d.Dim, Samples: d.Samples, Saved: d.Saved, Order: d.Order, HFConfig: d.HFConfig}
 	p.StartLoaded, p.StartMissing, p.StartDigest = d.Start.Loaded, d.Start.Missing, d.Start.Digest
-	p.OpenMetrics, p.FrozenDigest, p.WantsFinalModel = d.OpenMetrics, problem.Brief(d.Frozen), d.Finishes
+	p.OpenMetrics, p.WantsFinalModel = d.OpenMetrics, d.Finishes
 	if d.Timeline != nil {
 		p.Timeline = &d.Timeline.Timeline
 	}

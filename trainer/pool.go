@@ -118,6 +118,9 @@ func (p *pool) registerDescription(floatBits int, d *problem.Description) error 
 	} else if why != "" {
 		return newProtocolError("describes a different problem than its previous process: %s", why)
 	}
+	if why := d.DataSample.Difference(p.description.DataSample); why != "" {
+		return newProtocolError("cannot train: %s", why)
+	}
 	return nil
 }
 

@@ -32,7 +32,7 @@ func (p *pool) scriptEnvironment(number int) []string {
 	if !p.run.IsPrepared {
 		return nil
 	}
-	env := []string{fmt.Sprint("WEIR_MACHINE=", number)}
+	env := []string{fmt.Sprint("WEIR_MACHINE=", number), fmt.Sprint("WEIR_MACHINE_COUNT=", max(p.run.Machines, number+1))}
 	if p.run.Kind == "cluster" {
 		env = append(env, "WEIR_TURN_FILE="+p.config.locateLockFile("turn"))
 	}

@@ -260,16 +260,14 @@ func (s *session) handshake(in *bufio.Reader) error {
 		return newProtocolError("sent an invalid model description: %w", err)
 	}
 	p.Warnings, p.CanOverlap = s.pool.run.listUnusedFunctions(d.Functions), s.pool.run.MayOverlap && d.FollowsOverlap
+	var data map[string][]float64
 	if d.Timeline != nil {
-		p.DataSample = problem.NewDataSample(uint32(s.number), d.Timeline.DataSample)
+		data = d.Timeline.DataSample
 	}
+	p.DataSample = problem.NewDataSample(uint32(s.number), data, d.FrozenSample)
 	if err := s.pool.registerDescription(d.Float, p); err != nil {
 		return err
 	}
-	if err := p.CompareFrozen(s.pool.description.FrozenDigest); err != nil {
-		s.pool.warnOnce(err)
-	}
-	s.pool.warnOnce(p.DataSample.Compare(s.pool.description.DataSample))
 	validates := s.pool.run.MustValidate
 	if d.Validates != nil {
 		validates = *d.Validates

@@ -28,6 +28,9 @@ type RunInfo struct {
 	Args    any    `json:"args"`  // the program's own settings
 	Local   any    `json:"local"` // the config's local section
 
+	// Machines counts the clients with which the run begins. A prepared script learns it from its environment.
+	Machines int `json:"-"`
+
 	// Rules is the run's semantics version. A trainer must keep the behaviour of that version.
 	Rules problem.Rules `json:"rules"`
 

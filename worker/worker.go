@@ -43,8 +43,6 @@ type worker[T vec.Float] struct {
 	missingClientCount int       // number of clients that the run waits for before it starts
 	joinedAt           time.Time // zero until the leader admits the worker
 	finished           bool      // the run has stopped, and all outcomes are known or no longer awaited
-	frozenWarning      sync.Once
-	dataWarning        sync.Once
 
 	pool               trainingPool[T]
 	inbox              chan any  // protocol.Beat, protocol.Notes

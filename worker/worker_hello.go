@@ -147,6 +147,9 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 	if err := w.checkRules(g.answer.RunRules); err != nil {
 		return err
 	}
+	if why := w.identity.description.DataSample.Difference(g.answer.DataSample); why != "" {
+		return &RefusedError{w.Name, why}
+	}
 	w.heartbeats.backoff.reset()
 	w.heartbeats.recordLeaderContact()
 	w.heartbeats.nameTakenSince = time.Time{}
@@ -168,12 +171,6 @@ func (w *worker[T]) handleHeartbeatResult(g *heartbeatExchange) error {
 			zap.String("process", protocol.Place(g.answer.Rival)))
 	}
 	w.emulator.runFastestStepNanos = g.answer.Step
-	if err := w.identity.description.CompareFrozen(g.answer.Frozen); err != nil {
-		w.frozenWarning.Do(func() { w.warn(err) })
-	}
-	if err := w.identity.description.DataSample.Compare(g.answer.DataSample); err != nil {
-		w.dataWarning.Do(func() { w.warn(err) })
-	}
 	w.heartbeats.clockSample = protocol.Exchange{Time: g.answer.Time, Sent: g.sentAt.UnixNano(), Heard: g.answeredAt.UnixNano()}
 	for _, n := range g.answer.Clients {
 		w.heartbeats.hasClientStates = true

@@ -108,7 +108,7 @@ func TestASetMergesLimitsAndCounts(t *testing.T) {
 
 func TestCorrectedCodeWithdrawsItsFindings(t *testing.T) {
 	var s Set
-	warnings := []Finding{New(FrozenDiffers, nil), New(Restarting, nil)}
+	warnings := []Finding{New(ClampedBuffer, nil), New(Restarting, nil)}
 	for _, step := range []struct {
 		why        string
 		relay      Relay
@@ -131,8 +131,8 @@ func TestAWorkerStatesOnlyItsOwnKinds(t *testing.T) {
 	for _, f := range []Finding{
 		New(AbsentSites, nil),
 		{Kind: "trainer:Bad Name"},
-		{Kind: FrozenDiffers, Text: "a forged sentence"},
-		{Kind: FrozenDiffers, Evidence: Evidence{"nested": map[string]any{}}}, // a snapshot could not encode it
+		{Kind: ClampedBuffer, Text: "a forged sentence"},
+		{Kind: ClampedBuffer, Evidence: Evidence{"nested": map[string]any{}}}, // a snapshot could not encode it
 	} {
 		if f.MayComeFromWorker() {
 			t.Errorf("accepted %#v", f)

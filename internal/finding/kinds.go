@@ -66,7 +66,6 @@ const (
 	UnrecordedMetric Kind = "unrecorded_metric"
 	ExtraSteps       Kind = "extra_steps"
 	NoSampleSize     Kind = "no_sample_size"
-	FrozenDiffers    Kind = "frozen_differs"
 	RepeatedExits    Kind = "repeated_exits"
 	HiddenGPUs       Kind = "hidden_gpus"
 	UnusedGPUs       Kind = "unused_gpus"

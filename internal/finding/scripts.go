@@ -7,16 +7,8 @@ const (
 	DisturbedFolder   Kind = "disturbed_folder"
 )
 
-// The machines of a prepared script see different data. The evidence reference is the client that the subject differs from.
-const (
-	SamplesDiffer  Kind = "samples_differ"
-	MetricsDiffer  Kind = "metrics_differ"
-	dataDifference      = "Usual causes: another copy of the data, files listed without sorted(), or a split that has no seed " +
-		"or precedes import weir"
-)
-
-// IsDataDifference reports whether findings of this kind put a run's model and all of its metrics in doubt.
-func (k Kind) IsDataDifference() bool { return k == SamplesDiffer || k == MetricsDiffer }
+// MetricsDiffer puts a run's model and all of its metrics in doubt. The evidence reference is the client that the subject differs from.
+const MetricsDiffer Kind = "metrics_differ"
 
 // A prepared script has a habit that only a comparison of its machines shows.
 const (
@@ -50,17 +42,12 @@ var scriptRules = ruleGroup{rule{}, map[Kind]rule{
 	LoweredGain: {text: "training became unstable at version {version}, so weir has returned to an earlier model, and goes on with " +
 		"a lower gain, which takes longer: a lower learning rate would avoid that"},
 	ScriptCrashed: {text: "the script of client {client} has crashed {count:time}[; in its first crash, it {quote}]"},
-	SamplesDiffer: {
-		text: "the training data of client {client} differs from that of client {reference}, at " +
-			"{differing} of {samples} compared samples, so they may learn other labels, or each other's validation data. " + dataDifference,
-		isLocal: true,
-	},
-	SameBatches: {text: "clients {first} and {second} train on the same batches, so one of them adds nothing: the script draws them from " +
-		"a generator with a fixed seed, or has opened its loader before weir.prepare. Add loader.machine to that seed, or take the " +
-		"batches from loader.steps"},
+	SameBatches: {text: "weir.prepare: machines {first} and {second} give the model the same inputs, so the run would learn from only a " +
+		"part of the data. Pass the DataLoader, the stream or the list of cached batches to prepare, and train on what it yields. Or " +
+		"add weir.machine to the seed or the start of your own reader. Then start a new run"},
 	RatesDiffer: {text: "client {first} trains at the rate {first_rate:%.3g}, and client {second} at {second_rate:%.3g}: their scheduler " +
 		"judges a value that is each machine's own, such as the training loss. Give it the validation loss"},
 	MetricsDiffer: {text: "the machines' validation data may differ: for version {version}, {name} is {value:%.4g} for client {client}, " +
-		"but {reference_value:%.4g} for client {reference}. " + dataDifference +
-		". Or the validation is random, as with a shuffled loader and a short last batch"},
+		"but {reference_value:%.4g} for client {reference}. Usual causes: another copy of the data, files listed without sorted(), " +
+		"or a split that has no seed or precedes import weir. Or the validation is random, as with a shuffled loader and a short last batch"},
 }}

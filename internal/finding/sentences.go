@@ -202,8 +202,6 @@ var rules = joinRules(
 				"report ess, or choose another kind",
 			isPlain: true,
 		},
-		FrozenDiffers: {text: "frozen parameters differ between the trainers, which therefore train different models: load them " +
-			"from the same file everywhere, or build them from the run's seed"},
 		RepeatedExits: {
 			text: "the script of client {reporter} has exited {how}, and weir starts it again: unless it resumes from its own " +
 				"checkpoints, correct the error, or pass keep",

@@ -154,4 +154,6 @@ const (
 	BestByDefault Behaviour = Release0100
 	// ProvenTestSets lets a partial evaluation end a run only after all clients have agreed on a trained model.
 	ProvenTestSets Behaviour = Release0100
+	// SameBatchesFail ends a run in which two prepared scripts give the model the same inputs.
+	SameBatchesFail Behaviour = Release0100
 )

@@ -85,7 +85,7 @@ func buildTrainerRunInfo(r *problem.Run) trainer.RunInfo {
 	if r.Schedule != nil {
 		run.LR = r.LearningRate().Of
 	}
-	run.CallsCombine, run.CallsSelect = r.CallsCombine, r.CallsSelect
+	run.CallsCombine, run.CallsSelect, run.Machines = r.CallsCombine, r.CallsSelect, r.Machines
 	if len(r.SelectionArgs) > 0 {
 		run.SelectionArgs = json.PreserveFloats(r.SelectionArgs)
 	}

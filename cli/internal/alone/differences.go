@@ -79,9 +79,9 @@ func maskTimes(sizes map[string]int64) map[string]int64 {
 	return masked
 }
 
-// isIncidental reports whether a file is TensorBoard's, whose name has the time and the process, or weir's mark of a checkpoint.
+// isIncidental reports whether a file is TensorBoard's, whose name has the time and the process.
 func isIncidental(name string) bool {
-	return strings.Contains(name, "events.out.tfevents.") || strings.HasSuffix(name, "/.weir-result")
+	return strings.Contains(name, "events.out.tfevents.")
 }
 
 // rateInterval has the lowest and the highest learning rate of the script alone, from a step until the next interval.

@@ -148,7 +148,7 @@ func SettleModelBackup(dir string, hasFinished bool, notify func(string)) {
 // its metrics would mislead.
 func ListNewWarnings(s *record.Summary, shown *finding.Shown) (warnings []string) {
 	for _, f := range s.ListFindings() {
-		if shown.Add(f) || f.Kind.IsDataDifference() {
+		if shown.Add(f) || f.Kind == finding.MetricsDiffer {
 			warnings = append(warnings, display.FormatFinding(f))
 		}
 	}
