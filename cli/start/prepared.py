@@ -16,8 +16,7 @@ model = torch.nn.Sequential(torch.nn.Linear(64, 64), torch.nn.ReLU(), torch.nn.L
 optimizer = torch.optim.AdamW(model.parameters(), lr=1e-3)
 scheduler = torch.optim.lr_scheduler.OneCycleLR(optimizer, 1e-3, EPOCHS * len(loader))
 
-# keep names the variables that survive a restart.
-loader = weir.prepare(model, optimizer, loader, scheduler, keep=["best_loss", "bad_epochs"])
+loader = weir.prepare(model, optimizer, loader, scheduler)
 best_loss, bad_epochs = float("inf"), 0
 for epoch in loader.epochs(EPOCHS):
     for inputs, labels in loader:

@@ -25,7 +25,7 @@ optimizer = torch.optim.SGD(model.parameters(), lr=0.01, momentum=0.9)
 scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, args.epochs * len(batches))
 best_loss = math.inf
 
-loader = weir.prepare(model, optimizer, batches, scheduler, keep=["best_loss"])  # weir
+loader = weir.prepare(model, optimizer, batches, scheduler)  # weir
 for epoch in loader.epochs(args.epochs):  # weir, in place of range
     model.train()
     for images, labels in loader:

@@ -121,7 +121,6 @@ def test_master_weights_and_wrappers_change_nothing(tmp_path):
 @full
 def test_state_that_is_not_shared_is_named(tmp_path):
     _, said = train(tmp_path, "ends.py", "aggregate.kind=fedavg", "local.steps=20", kind="faulty")
-    assert "frozen parameters differ between the trainers" in said
     assert "trains 1 parameters outside the model" in said
 
 

@@ -83,16 +83,6 @@ def test_a_late_site_catches_up_with_steps_and_epochs(own_classes):
     assert late.param_groups[0]["lr"] == optimizer.param_groups[0]["lr"]
 
 
-@pytest.mark.parametrize("has_lost_variables", [False, True])
-def test_an_own_rate_is_named_after_a_restart_without_keep(has_lost_variables):
-    optimizer = make_optimizer()
-    following = TimelineSchedulers(optimizer, [])
-    take_findings()
-    optimizer.param_groups[0]["lr"] = 0.01
-    following.check_between_epochs(has_lost_variables=has_lost_variables)
-    assert any("keep=" in finding["text"] for finding in take_findings()) == has_lost_variables
-
-
 def test_what_depends_on_a_sites_own_count_is_refused(own_classes):
     optimizer = make_optimizer()
     first, second, plateau = (
@@ -129,9 +119,7 @@ def test_every_site_has_its_own_order(options):
     assert len(set(map(read_first_batch, range(3)))) == 3
 
 
-def test_data_that_sites_cannot_share_is_refused():
-    with pytest.raises(UnsupportedError, match=r"for a stream.*weir\.join"):
-        describe_data(DataLoader(torch.utils.data.ChainDataset([])))
+def test_a_split_is_identified_in_any_order():
     splits = [describe_data(DataLoader(Subset(range(9), i))) for i in ([1, 2], [2, 1], [1, 3])]
     assert splits[0] == splits[1] != splits[2]
 
@@ -216,6 +204,8 @@ for epoch in loader.epochs(2):
     [
         pytest.param({}, None, marks=full),  # the split has no seed of its own
         ({"before": "data = data.dataset[: 40 + client]"}, "few-sites.yaml"),
+        ({"before": "data.dataset += client"}, "differ from those of machine"),
+        pytest.param({"before": "weir.per_machine(data.dataset.add_(client))"}, None, marks=full),
         pytest.param({"before": "data.indices[0] = 100 + client"}, "other samples", marks=full),
         pytest.param({"before": "raise SystemExit"}, "loader = weir.prepare(model", marks=full),
         pytest.param({"inside": "if i == 3: break"}, "loader.steps(n)", marks=full),

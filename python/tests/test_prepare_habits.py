@@ -19,8 +19,8 @@ import weir
 from weir._prepare.average import find_averages
 from weir._prepare.boundaries import Boundaries
 from weir._prepare.data import SiteBatches, rewind_batches
-from weir._prepare.loop import _check_arguments
 from weir._prepare.numbering import DrySteps, choose_steps, rank_step
+from weir._prepare.refusals import check_arguments
 from weir._protocol.notices import UnsupportedError, take_findings
 
 
@@ -148,24 +148,43 @@ def simulate(folder, source, **problem):
     return ended, [f["kind"].removeprefix("trainer:") for f in summary.get("findings", [])]
 
 
-def test_each_habit_that_weir_cannot_follow_is_named_once(tmp_path):
-    source = """
+HABITS = """
 ema, other = copy.deepcopy(model), torch.nn.Linear(4, 1)
 other_optimizer = torch.optim.SGD(other.parameters(), 0.1)
-generator = torch.Generator().manual_seed(1)
-for count, step in enumerate(weir.prepare(model, optimizer).range(100), 1):
+generator = torch.Generator().manual_seed(1{offset})
+{before}
+loader = weir.prepare(model, optimizer)
+for count, step in enumerate(loader.range(100), 1):
     train(x[torch.randint(120, (2,), generator=generator)])
-    other_optimizer.step()
-    ema.weight.data.lerp_(model.weight.data, 0.1)
-    if count % 10 == 0:
-        model.eval()
-        torch.save(model, "whole-model.pt")
+    {inside}
+    assert step < {limit}
 """
+UNSERVED = {
+    "ema=the_average": "ema.weight.data.lerp_(model.weight.data, 0.1)",
+    "[model, other]": "other_optimizer.step()",
+    "saves whole.pt": "if count % 5 == 0: torch.save(model, 'whole.pt')",
+    "every=N": "model.train(count % 5 > 0)",
+    "calls loader.report": "loader.report(val_loss=1)",
+    "the same inputs": "",
+}
+
+
+@pytest.mark.parametrize(
+    "words", [pytest.param(x, marks=[full] * (" " in x[:6])) for x in UNSERVED]
+)
+def test_each_habit_that_weir_cannot_follow_is_refused_early(tmp_path, words):
+    offset = " + weir.machine" * bool(UNSERVED[words])
+    source = HABITS.format(offset=offset, before="", inside=UNSERVED[words], limit=30)
+    ended, _ = simulate(tmp_path, source)
+    assert ended.returncode == 1 and words in ended.stderr, ended.stderr
+
+
+def test_what_the_script_declares_is_not_refused(tmp_path):
+    before = "for item in ema, other, 'whole.pt': weir.per_machine(item)"
+    inside = "\n    ".join(list(UNSERVED.values())[:3])
+    source = HABITS.format(offset=" + weir.machine", before=before, inside=inside, limit=100)
     ended, kinds = simulate(tmp_path, source)
-    expected = ["average_not_prepared", "module_not_prepared", *["own_model"] * 2, "same_batches"]
-    assert sorted(kinds) == expected, ended.stderr
-    for line in ("ema=the_average", "[model, other]", "every=N", "loader.machine"):
-        assert line in ended.stderr
+    assert ended.returncode == 0 and not kinds, ended.stderr
 
 
 WORKERS_SCRIPT = """
@@ -227,16 +246,16 @@ for epoch in loader.epochs(2, every={every}):
         train(batch)
         if loader.step + 1 >= {limit}:
             break
-    torch.save(model.state_dict(), f"{{loader.machine}}.pt")
+torch.save(model.state_dict(), f"{{loader.machine}}.pt")
 """
 
 
-@pytest.mark.parametrize("every, limit", [(0, 120), pytest.param(20, 100, marks=full)])
-def test_a_script_may_break_at_its_last_step_or_at_a_validation(tmp_path, every, limit):
+@pytest.mark.parametrize("every, limit", [(0, 120), (0, 90), pytest.param(20, 100, marks=full)])
+def test_a_script_may_break_in_its_last_epoch(tmp_path, every, limit):
     ended, kinds = simulate(tmp_path, BREAK.format(every=every, limit=limit))
     assert ended.returncode == 0 and not kinds, ended.stderr
     run = weir.read(tmp_path / "run")
-    assert run.summary["steps"] == limit
+    assert 0 <= run.summary["steps"] - limit <= (12 if limit == 90 else 0)
     for saved in (torch.load(tmp_path / f"{machine}.pt") for machine in range(2)):
         assert all(torch.equal(saved[name], x) for name, x in run.state_dict().items())
 
@@ -268,6 +287,8 @@ def test_a_change_at_only_the_validations_is_refused(tmp_path):
     "rate, words",
     [
         ("0.1 / (loader.batch + 1)", None),
+        ("0.1 / (epoch + 1)", None),
+        ("0.1 / (i + 1)", "by its own count"),
         ("0.1 / (i + 1 + 0 * loader.batch)", "by its own count"),
         ("0.99 * optimizer.param_groups[0]['lr'] + 0 * loader.step", "by its own count"),
     ],
@@ -304,11 +325,11 @@ class Module(lightning.LightningModule):
 average = lightning.pytorch.callbacks.EMAWeightAveraging(decay=0.99)
 trainer = lightning.Trainer(max_epochs=3, logger=False, callbacks=average)
 weir.lightning.prepare(trainer).fit(module := Module(), loader)
-json.dump([module.seen, module.marker.item()], open("seen.json", "w"))
+json.dump([module.seen, module.marker.item()], open(f"{weir.machine}.json", "w"))
 """
     ended, kinds = simulate(tmp_path, source)
     assert kinds == ["metrics_of_average"], ended.stderr
-    seen, decay = json.loads((tmp_path / "seen.json").read_text())
+    seen, decay = json.loads((tmp_path / "0.json").read_text())  # of the slower machine
     assert len(seen) < 150 and {step for step, _ in seen} >= set(range(0, 180, 10))
     assert [step for step, index in seen if index == 0] == [0, 60, 120]
     assert decay == pytest.approx(0.99**180, rel=0.05)
@@ -408,17 +429,15 @@ for epoch in loader.epochs(4):
 @pytest.mark.parametrize("optimizers", [[], [range(3)]])
 def test_the_refusal_of_a_script_without_an_optimiser_begins_with_that(optimizers):
     with pytest.raises(UnsupportedError, match=r"^weir\.prepare has no optimiser.*optim\.SGD"):
-        _check_arguments(torch.nn.Linear(1, 1), optimizers, [])
+        check_arguments(torch.nn.Linear(1, 1), optimizers, [])
 
 
+@full
 @pytest.mark.parametrize(
     "body, every, words",
     [
-        ("train(batch); model.eval()", 0, "after most steps"),
-        pytest.param("model.eval(); model.train(); train(batch)", 0, None, marks=full),
-        pytest.param(
-            "train(batch); model.train(count % 7 != 6)", 25, "a multiple of 25", marks=full
-        ),
+        ("model.eval(); model.train(); train(batch)", 0, None),
+        ("train(batch); model.train(count % 7 != 6)", 25, "a multiple of 25"),
     ],
 )
 def test_a_validation_within_a_round_gets_the_advice_for_its_loop(tmp_path, body, every, words):
@@ -427,8 +446,8 @@ for count, _ in enumerate(weir.prepare(model, optimizer).range(60, every={every}
     batch = torch.randn(2, 4)
     {body}
 """
-    ended, kinds = simulate(tmp_path, source)
-    assert kinds == ["own_model"] * bool(words) and (words or "") in ended.stderr, ended.stderr
+    ended, _ = simulate(tmp_path, source)
+    assert ended.returncode == bool(words) and (words or "") in ended.stderr, ended.stderr
 
 
 @pytest.mark.parametrize("every", [25, pytest.param(59, marks=full), pytest.param(20, marks=full)])
@@ -471,6 +490,9 @@ torch.save(numbers, f"{{loader.machine}}.pt")
 """
     ended, kinds = simulate(tmp_path, source)
     assert kinds == ["training_after_run"], ended.stderr
+    assert [path.parent.name for path in tmp_path.rglob("model.safetensors")] == ["first-stage"]
+    with pytest.raises(FileNotFoundError, match="own checkpoint"):
+        weir.read(tmp_path / "run").state_dict()
     assert all(torch.load(tmp_path / f"{machine}.pt") == list(range(120)) for machine in range(2))
 
 

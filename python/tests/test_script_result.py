@@ -45,10 +45,10 @@ def list_findings(folder: Path) -> list[str]:
     return [finding["kind"] for finding in summary["findings"]]
 
 
-def test_a_failed_ending_and_other_data_are_named(tmp_path: Path) -> None:
-    ended = simulate(tmp_path, before="y += 9 * (client == '1')", after="print(undefined)")
+def test_a_failed_ending_and_other_validation_data_are_named(tmp_path: Path) -> None:
+    ended = simulate(tmp_path, between="y = y + 9 * weir.machine", after="print(undefined)")
     assert ended.returncode == 1 and "no script has come to its end" in ended.stderr
-    expected = {"no_script_ended", "samples_differ", "metrics_differ"}
+    expected = {"no_script_ended", "metrics_differ"}
     assert expected <= set(list_findings(tmp_path))
 
 
@@ -147,11 +147,10 @@ def test_a_trainer_that_evaluates_only_at_its_end_is_compared(tmp_path: Path) ->
     assert "fall in loss since the first training loss" in ended.stdout
     assert "Both sides have the same files" in ended.stdout
     assert (tmp_path / "runs/t-1/trainers/0.files/out/checkpoint-120").is_dir()
-    # Under 0.8.0 the folder stayed empty, so a script that resumes by itself could run again.
-    resuming = TRAINER.replace("train()", "train(resume_from_checkpoint='a/out/checkpoint-120')")
+    resuming = TRAINER.replace("train()", "train(resume_from_checkpoint=True)")
     (tmp_path / "t.py").write_text(resuming)
     ended = run_weir(tmp_path, "run", "--simulate=1", "--", sys.executable, "t.py")
-    assert ended.returncode == 0 and "trains from the beginning" in ended.stderr, ended.stderr
+    assert ended.returncode == 1 and "raise num_train_epochs" in ended.stderr, ended.stderr
 
 
 LIGHTNING = """

@@ -11,11 +11,13 @@ An existing script needs `weir.prepare` and `weir run`. For sites with their own
 run with `weir.join()`.
 """
 
+from weir import machines as _machines
 from weir._prepare import outside_files as _outside_files
 from weir._prepare import startup as _startup
 from weir._protocol import read_files as _read_files
 from weir.cycle import Cycle
 from weir.joined import Joined, join
+from weir.machines import per_machine
 from weir.partition import split
 from weir.prepared import Loader, prepare
 from weir.private import train_private
@@ -36,6 +38,12 @@ is_main_machine: bool = _startup.is_main_machine()
 It is true for a script that runs alone, and on the first machine of `weir run`.
 """
 
+machine: int = _machines._read_number()
+"""The number of this machine in `weir run`, from 0. It is 0 for a script that runs alone."""
+
+machine_count: int = _machines._count_machines()
+"""The number of machines in `weir run`, which is above `machine`. It is 1 for a script alone."""
+
 __all__ = [
     "Client",
     "Clients",
@@ -52,6 +60,9 @@ __all__ = [
     "batches",
     "is_main_machine",
     "join",
+    "machine",
+    "machine_count",
+    "per_machine",
     "prepare",
     "read",
     "serve",

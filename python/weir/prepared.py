@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dis
+import inspect
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
@@ -32,12 +33,13 @@ def prepare(
     Args:
         model: The torch module, on its device; or a list of modules.
         optimizer: Its torch optimiser, or a list of optimisers. The last one's steps are counted.
-        loader: The DataLoader of all training data, or a list of batches. A script that draws its
-            batches itself passes none, and loops with `range`.
+        loader: The DataLoader of all training data, a list of batches, or a stream of them. A
+            script that draws its batches itself passes none, and loops with `range`.
         *schedulers: All learning rate schedulers of the optimisers.
-        keep: What survives a restart, besides the optimisers, the schedulers and the position in
-            the data: names of variables of the function that has the loop or of their attributes,
-            such as "self.best_loss"; dicts; and objects that can be pickled.
+        keep: What survives a restart, besides the optimisers, the schedulers, the position in the
+            data and the small variables that the loop changes. It takes names of the loop's
+            variables or of their attributes, such as "self.bank"; dicts; and objects that can be
+            pickled.
         ema: A moving average of the model that the script updates: a module, or a list of tensors.
         metrics: Whether reported metrics are better "up" or "down", where their names do not say
             so. The first one chooses the best model.
@@ -47,6 +49,9 @@ def prepare(
 
     """
     if Site.ended_client is not None:  # a second stage, which may pass the first one's loader
+        from weir._prepare.loop import list_optimizers
+
+        Site.later_stage.include(list_optimizers(optimizer))
         return Loader(loader._loader if isinstance(loader, Loader) else loader, None, optimizer)
     if not is_in_run():
         return Loader(loader, None, optimizer)
@@ -143,7 +148,7 @@ class Loader:
             return _add_batches(self._alone.run_steps(numbers), _repeat(self._alone))
         from weir._prepare.step_loop import StepLoop
 
-        loop.count_batches("steps")
+        loop.require_loader("steps")
         steps = StepLoop(loop, "steps", numbers, every).run(frame)
         return _watch_break(_add_batches(steps, loop.batches), loop.stop_early)
 
@@ -182,6 +187,12 @@ class Loader:
 
     def __getattr__(self, name: str) -> Any:
         loader = object.__getattribute__(self, "_loader")
+        loop = self._loop
+        if name in ("dataset", "sampler") and loop and loop.taken_batches and loop.taken_samples:
+            from weir._prepare.means import divides_by_length
+
+            if divides_by_length(sys._getframe(1)):
+                return range(loop.taken_samples)
         # A DataLoader's own attribute comes first, but not the step of a range of batches.
         is_loaders = hasattr(loader, "dataset") and hasattr(loader, name)
         if is_loaders or name not in ("step", "batch", "machine"):
@@ -221,6 +232,10 @@ def _repeat(loader: Any) -> Iterator[Any]:
 
 def _is_leaving_loop(frame: FrameType | None) -> bool:
     """Returns whether a frame drops its iterator, as `break` and `return` do, and no exception."""
-    if frame is None:
-        return False
-    return dis.opname[frame.f_code.co_code[frame.f_lasti]] in ("POP_TOP", "POP_ITER")
+    while frame is not None:
+        if dis.opname[frame.f_code.co_code[frame.f_lasti]] in ("POP_TOP", "POP_ITER"):
+            return True
+        if not frame.f_code.co_flags & inspect.CO_GENERATOR:  # as tqdm has around the loader
+            return False
+        frame = frame.f_back
+    return False

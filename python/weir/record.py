@@ -140,6 +140,11 @@ class Record:
 
     def _model_path(self, which: int | str) -> Path:
         """Returns the file of a model."""
+        if (aside := self.folder / "first-stage").exists():
+            raise FileNotFoundError(
+                f"{self.folder} has no model of the script's later training: load its own "
+                f"checkpoint. The models of its first loop are in {aside}"
+            )
         if which in ("final", self.summary.get("versions")):
             return self.folder / "model.safetensors"
         path = self.folder / "models" / f"{which}.safetensors"

@@ -35,7 +35,7 @@ class HiddenSGD(torch.optim.Optimizer):
             p.data.copy_(torch.from_numpy(master))
 
 
-torch.manual_seed(run.client if kind == "faulty" else 0)
+torch.manual_seed(0)
 frozen = torch.nn.Linear(3, 3).requires_grad_(False)
 torch.manual_seed(1)
 norm = torch.nn.BatchNorm1d(3)

@@ -64,9 +64,9 @@ class AloneLoop:
         if not hasattr(self._optimizer, "register_step_post_hook"):
             return
         from weir._prepare.steps import StepCounter
-        from weir._torch.optimizers import unwrap_optimizer
+        from weir._torch.optimizers import find_inner_optimizer, unwrap_optimizer
 
-        optimizer = unwrap_optimizer(self._optimizer)
+        optimizer = find_inner_optimizer(unwrap_optimizer(self._optimizer))
         if hasattr(optimizer, "_optimizer_step_post_hooks"):  # a wrapper may have skipped __init__
             self._counter = StepCounter(optimizer, stack)
 

@@ -78,6 +78,10 @@ class MovingAverage:
         # A constant tensor, such as a mask, would not show the decay.
         self._probes = sorted(pairs, key=lambda pair: -pair[0].numel())[:2] + pairs[-2:]
 
+    def list_tensors(self) -> list[torch.Tensor]:
+        """Returns the script's tensors of the average."""
+        return [average for _, average in self._pairs]
+
     def observe(self, steps: int = 0) -> None:
         """Notes any update of the average, and the steps that the machine has taken."""
         if self._seen is None:

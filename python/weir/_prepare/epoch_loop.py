@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import threading
 from collections.abc import Generator, Iterator
 from types import FrameType
@@ -10,6 +11,7 @@ from typing import Any
 from weir._prepare.boundaries import Boundaries
 from weir._prepare.epoch_placement import EpochPlacement
 from weir._prepare.loop import Loop, check_numbers, require_work
+from weir._prepare.means import check_divisors, count_samples
 from weir._prepare.numbering import DrySteps
 from weir._protocol.notices import UnsupportedError
 
@@ -21,7 +23,7 @@ class EpochLoop:
         check_numbers("epochs", numbers, every)
         self._loop, self._timeline, self._numbers = loop, loop.timeline, numbers
         self._dry = DrySteps(int(every))
-        batches, first = loop.count_batches("epochs"), min(numbers.start, numbers.stop - 1)
+        batches, first = loop.count_batches(), min(numbers.start, numbers.stop - 1)
         self._stated = Boundaries(
             (numbers.stop - first) * batches,
             batches,
@@ -32,11 +34,14 @@ class EpochLoop:
         self._placement = EpochPlacement(loop.schedulers, lambda: len(loop.loader), self._stated)
         self._epoch = 0  # of the script, counted from the run's first
         self.awaits_batches = self._has_left_epoch = False
-        self._taken = 0  # batches in this epoch
+        self._taken = self._samples = 0  # the batches and the samples in this epoch
         self._dry_number: int | None = None  # of the iteration that begins the epoch
         self._thread = threading.current_thread()  # that trains
         self._dry_size = 0  # the batches of the last dry iteration
         self._open_step: tuple[int, int] | None = None  # the counts of steps and batches before it
+        self._unread: Iterator[Any] | None = None  # the epoch, after a look at its first batch
+        self._count_at_look = 0  # of the optimiser's steps
+        self._has_checked_divisors = False
 
     def run(self, frame: FrameType) -> Iterator[int]:
         """Yields the epoch that the run is in, until it ends."""
@@ -48,7 +53,13 @@ class EpochLoop:
             self._dry_number = 0 if self._dry.every else None
         while self._begin_epoch():
             self.awaits_batches, loop.taken_batches = True, None
-            yield timeline.boundaries.first + self._epoch
+            try:
+                yield timeline.boundaries.first + self._epoch
+            finally:
+                has_looked, self._unread = self._unread is not None, None
+            if has_looked and timeline.steps.count == self._count_at_look:  # it was a `break`
+                self.awaits_batches = False
+                self.leave_epoch()
             if self.awaits_batches:
                 raise UnsupportedError(
                     "weir.prepare: the script has ended an epoch without its batches: train on "
@@ -57,27 +68,33 @@ class EpochLoop:
                 )
             loop.require_boundary()
             if self._has_left_epoch and not timeline.has_ended:
-                raise UnsupportedError(
-                    "weir.prepare: the script has left an epoch at a validation, and begins the "
-                    "next: to end the run there, leave the loop over the epochs too"
-                )
+                if self._epoch + 1 < timeline.boundaries.steps // timeline.boundaries.epoch:
+                    raise UnsupportedError(
+                        "weir.prepare: the script has left an epoch with `break`, and begins the "
+                        "next. To end the run there, leave the loop over the epochs too. For "
+                        "shorter epochs, shorten the loader, or loop with loader.steps(n)"
+                    )
+                timeline.end_training()
             loop.schedulers.ignores_calls = False
 
     def leave_epoch(self) -> None:
-        """Runs after a `break`. In an epoch's last step, or at a validation, that loses nothing."""
-        timeline, placement = self._timeline, self._placement
-        with self._loop.report_errors():
-            if timeline.is_at_boundary:
-                self._has_left_epoch = timeline.position % timeline.boundaries.epoch > 0
-                is_last = self._epoch + 1 == timeline.boundaries.steps // timeline.boundaries.epoch
-                if is_last and self._has_left_epoch:
-                    timeline.end_training()
-            elif self._open_step is not None and timeline.steps.count > self._open_step[0]:
+        """Runs after a `break`, and gives the script the global model."""
+        loop, timeline, placement = self._loop, self._timeline, self._placement
+        if self._unread is not None:  # only what follows tells a look from a `break`
+            return
+        with loop.report_errors():
+            is_open = self._open_step is not None and timeline.steps.count > self._open_step[0]
+            if self._open_step is not None and is_open and not timeline.is_at_boundary:
                 self._end_iteration(self._taken - self._open_step[1])
                 is_complete = timeline.steps.is_dry or placement.is_round_complete
                 if is_complete and placement.ends_epoch:
                     timeline.end_step()
-            self._loop.taken_batches = self._taken
+            loop.leave_round()
+            self._has_left_epoch = timeline.position == 0 or bool(
+                timeline.position % timeline.boundaries.epoch
+            )
+            loop.taken_batches, loop.taken_samples = self._taken, self._samples
+            loop.batches.leave_loader()
 
     def _begin_epoch(self) -> bool:
         timeline = self._timeline
@@ -91,9 +108,24 @@ class EpochLoop:
         return (self._timeline.boundary - 1) // self._timeline.boundaries.epoch
 
     def yield_epoch(self) -> Iterator[Any]:
-        """Yields this machine's batches of the epoch."""
+        """Yields this machine's batches of the epoch. A look at the first one does not use it."""
+        own_model, steps = self._loop.own_model, self._timeline.steps
+        own_model.is_in_step = self._unread is not None and not steps.is_dry
+        batches, self._unread = self._unread or self._yield_steps(), None
+        self.awaits_batches, before = False, steps.count
+        for batch in itertools.islice(batches, 1):
+            try:
+                yield batch
+            except GeneratorExit:
+                if steps.count == before:
+                    self._unread, self._count_at_look = itertools.chain([batch], batches), before
+                    self.awaits_batches, own_model.is_in_step = True, False
+                raise
+        yield from batches
+
+    def _yield_steps(self) -> Iterator[Any]:
         loop, timeline = self._loop, self._timeline
-        self.awaits_batches, self._taken = False, 0
+        self._taken = self._samples = loop.taken_samples = 0
         number, self._dry_number = self._dry_number, None
         if number is not None:
             if not timeline.is_at_boundary:
@@ -107,8 +139,12 @@ class EpochLoop:
             yield from self._yield_step()
             if timeline.is_at_boundary and not (yield from self._yield_validation()):
                 break
-        loop.taken_batches = self._taken
+        loop.taken_batches, loop.taken_samples = self._taken, self._samples
         loop.step = self._placement.number - 1
+        loop.batches.leave_loader()
+        if self._taken < len(loop.loader) and not self._has_checked_divisors:
+            self._has_checked_divisors = True
+            check_divisors(loop.loader, (self._taken, self._samples))
 
     def _yield_step(self) -> Iterator[Any]:
         loop, timeline, placement = self._loop, self._timeline, self._placement
@@ -127,6 +163,7 @@ class EpochLoop:
         if not is_dry and (placement.cursor.usual_size or self._dry_size) == 1:
             first = max(0, first + loop.step - placement.number)  # so it avoids the dry numbers too
         loop.own_model.begin_step()
+        loop.schedulers.own_rates.is_epoch_start = self._taken == 0
         self._open_step = timeline.steps.count, self._taken
         size = yield from self._yield_batches(first)
         placement.cursor.reads_step = loop.is_step_told
@@ -134,6 +171,7 @@ class EpochLoop:
         if has_skipped and loop.is_batch_told and size == 1 < placement.cursor.size:
             placement.cursor.goes_by_distance = True
         self._end_iteration(size)
+        loop.schedulers.own_rates.is_epoch_start = False
         if not is_dry:
             if loop.schedulers.own_rates.needs_trial and placement.cursor.can_skip:
                 yield from self._yield_trial(first, size)
@@ -253,6 +291,7 @@ class EpochLoop:
             # This machine may have no step in the epoch.
             loop.batches.enter_epoch(self._timeline.boundaries.first + self._epoch)
         batch = next(loop.batches)
+        self._samples += count_samples(batch, loop.loader)
         if type(loop.loader).__name__ == "DataLoaderShard":  # accelerate steps at the last batch
             loop.loader.end_of_dataloader = number == len(loop.loader) - 1
         return batch

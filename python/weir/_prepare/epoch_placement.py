@@ -19,7 +19,7 @@ from weir._prepare.numbering import MAX_RANK, DrySteps, rank_step
 from weir._prepare.placement import Placement
 from weir._prepare.requests import Request
 from weir._prepare.schedulers import TimelineSchedulers
-from weir._protocol.notices import warn
+from weir._protocol.notices import UnsupportedError, warn
 
 # After so many steps of unlike sizes, their mean counts as the usual size.
 _MAX_UNLIKE_STEPS = 4
@@ -320,9 +320,8 @@ class EpochPlacement(Placement):
         """With `every`, the boundaries are fixed before the script has shown a whole epoch."""
         taken, numbered = self.cursor.epoch_steps, self._boundaries.epoch
         if self._dry.every and taken and abs(taken - numbered) > numbered // 100:
-            warn(
-                "steps_misnumbered",
+            raise UnsupportedError(
                 f"loader.epochs: with every, loader.step counts {numbered} steps in an epoch, but "
                 f"the script takes {taken}. Step after every N batches, where "
-                "(loader.batch + 1) % N == 0, and where loader.batch + 1 == len(loader)",
+                "(loader.batch + 1) % N == 0, and where loader.batch + 1 == len(loader)"
             )

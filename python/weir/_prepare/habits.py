@@ -1,33 +1,24 @@
-"""Names the habits of a script that weir cannot follow. These checks change nothing."""
+"""Notices where a script uses another model than the run's. These checks change nothing."""
 
 from __future__ import annotations
 
 import contextlib
 import functools
 import importlib
-import itertools
 import os
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
+from pathlib import Path
 from typing import Any
 
 import torch
-from torch.nn.modules.module import register_module_forward_pre_hook
 from torch.optim.optimizer import register_optimizer_step_pre_hook
 
 from weir._protocol.checks import check
 from weir._protocol.notices import warn
 from weir._round.written_files import NATIVE_WRITERS
-from weir._torch.tracing import is_compiling, is_tracing
-from weir.cycle import fingerprint_batch
-
-_FINGERPRINT_BATCHES = 3  # one batch of a small data set may agree by chance
-_MIN_STAGE_STEPS = 10  # fewer may fit a temperature, or time a step
-
-_EVERY_STEP_ADVICE = (
-    "It does so after most steps: do it only every N steps, and pass every=N to the loop. If one "
-    "batch is all of the data, prepare the loader [batch], and loop with loader.epochs"
-)
+from weir._torch.optimizers import list_parameters
+from weir.machines import _is_declared
 
 
 def advise_on_own_model(intervals: Sequence[int]) -> str:
@@ -44,114 +35,57 @@ def advise_on_own_model(intervals: Sequence[int]) -> str:
     )
 
 
-class FirstBatches:
-    """A checksum of the first batches that a machine trains on, which weir compares."""
+class LaterStage:
+    """Tells weir of training that follows the end of the run, and that its models lack."""
 
-    def __init__(self) -> None:
-        self._checksum = self._count = 0
-        self._is_reported = False
-        self._hook: Any = None
+    def __init__(self, model: Any, send_findings: Callable[[], None]) -> None:
+        self._parameters = {id(p): p for p in model.parameters()}
+        self._send_findings, self._is_reported = send_findings, False
+        register_optimizer_step_pre_hook(self._before_step)
 
-    @check
-    def add(self, batch: Any) -> None:
-        """Notes a batch, unless it has no values that can be read."""
-        if self._count < _FINGERPRINT_BATCHES and fingerprint_batch(batch):
-            self._checksum, self._count = fingerprint_batch(batch, self._checksum), self._count + 1
+    def include(self, optimizers: Sequence[Any]) -> None:
+        """Counts the steps of a second `prepare` too. Other optimisers may only train a probe."""
+        self._parameters |= {id(p): p for o in optimizers for p in list_parameters(o)}
 
-    @check
-    def watch_next_input(self) -> None:
-        """Notes the next input of any module, for a script that draws its own batches."""
-        if self._count < _FINGERPRINT_BATCHES and self._hook is None:
-            self._hook = register_module_forward_pre_hook(self._note_input)
-
-    def stop_watching(self) -> None:
-        """Removes the hook."""
-        if self._hook is not None:
-            self._hook.remove()
-        self._hook = None
-
-    def take_checksum(self) -> int | None:
-        """Returns the checksum once, when it is complete."""
-        if self._is_reported or self._count < _FINGERPRINT_BATCHES:
-            return None
-        self._is_reported = True
-        return self._checksum
-
-    def _note_input(self, _: Any, inputs: tuple[Any, ...]) -> None:
-        if is_compiling() or is_tracing():
+    def _before_step(self, optimizer: Any, *_: Any) -> None:
+        if self._is_reported or not self._parameters.keys() & map(id, list_parameters(optimizer)):
             return
-        if tensors := [x for x in inputs if type(x) is torch.Tensor]:
-            self.stop_watching()
-            self.add(tensors)
-
-
-@check
-def watch_later_training(send_findings: Callable[[], None]) -> None:
-    """Names a second stage of training, which follows the end of the run."""
-    steps = itertools.count(1)
-
-    @check
-    def count_step(*_: Any) -> None:
-        if next(steps) == _MIN_STAGE_STEPS:
-            warn(
-                "training_after_run",
-                "the script trains again after its first loop has ended the run. Each machine "
-                "does that alone, so it is no faster, and weir's model files do not have it: use "
-                "the script's own checkpoint. To share several stages, use weir.join",
-            )
-            send_findings()
-
-    register_optimizer_step_pre_hook(count_step)
+        self._is_reported = True
+        warn(
+            "training_after_run",
+            "the script trains again after its first loop has ended the run. Each machine does "
+            "that alone, so it is no faster. The result is the script's own checkpoint, and weir's "
+            "models are in the folder first-stage. To share several stages, use weir run --ddp",
+        )
+        self._send_findings()
 
 
 class OwnModelWatch:
     """Notices a script that validates or saves within a round, where the model is its own."""
 
-    def __init__(self, model: Any, count_steps: Callable[[], int], hooks: ExitStack) -> None:
-        self.intervals: Sequence[int] = ()
-        """The `every` of the script's loop."""
-        self._count_steps, self._steps_before = count_steps, 0
-        self._is_in_step = self._has_evaluated = self._has_evaluated_update = False
-        self._plain_steps = self._evaluating_steps = self._evaluated_updates = 0
+    def __init__(self, model: Any, refuse: Callable[[str], None], hooks: ExitStack) -> None:
+        """`refuse` gets what the script has done."""
+        self.is_in_step = False
+        self._refuse, self._has_evaluated = refuse, False
+        self._plain_steps = self._evaluating_steps = 0
         self._written: list[str] = []
-        self._named: set[str] = set()
         self._install_hooks(model, hooks)
 
     def begin_step(self) -> None:
         """Runs before an iteration that has an effect."""
-        self._is_in_step, self._steps_before = True, self._count_steps()
-        self._has_evaluated = self._has_evaluated_update = False
+        self.is_in_step, self._has_evaluated = True, False
 
-    @check
     def end_step(self) -> None:
         """Runs after that iteration."""
-        self._is_in_step, written, self._written = False, self._written, []
-        advice, differ = (
-            advise_on_own_model(self.intervals),
-            "so its metrics differ between the machines",
-        )
-        self._evaluated_updates += self._has_evaluated_update
-        # A script that evaluates before most steps, as for pseudo-labels, does not validate there.
-        if not self._has_evaluated:
-            self._plain_steps += 1
-        elif self._plain_steps > 2 * self._evaluating_steps + 2:
-            self._warn("validates", differ, advice)
-        elif self._evaluated_updates > self._plain_steps + 2:
-            self._warn("validates", differ, _EVERY_STEP_ADVICE)
+        self.is_in_step, written, self._written = False, self._written, []
+        for path in map(Path, filter(os.path.isfile, written)):
+            if path.stat().st_size >= self._min_model_bytes and not _is_declared(path):
+                self._refuse(f"saves {path.name}")
+        # A script that evaluates in most steps, as for pseudo-labels, does not validate there.
+        if self._has_evaluated and self._plain_steps > 2 * self._evaluating_steps + 2:
+            self._refuse("calls model.eval()")
+        self._plain_steps += not self._has_evaluated
         self._evaluating_steps += self._has_evaluated
-        for path in filter(os.path.isfile, written):
-            if os.path.getsize(path) >= self._min_model_bytes:
-                self._warn("saves", f"so {os.path.basename(path)} holds no global model", advice)
-
-    def _warn(self, action: str, consequence: str, advice: str) -> None:
-        if action not in self._named:
-            self._named.add(action)
-            warn(
-                "own_model",
-                f"the script {action} within a round, where the model is this machine's own, "
-                f"{consequence}. {advice}",
-                action,
-            )
 
     @check
     def _install_hooks(self, model: Any, hooks: ExitStack) -> None:
@@ -163,7 +97,6 @@ class OwnModelWatch:
         def note_mode(module: Any, mode: bool = True) -> None:
             if not mode and id(module) in roots:
                 self._has_evaluated = True
-                self._has_evaluated_update = self._count_steps() > self._steps_before
 
         self._wrap(torch.nn.Module, "train", note_mode, hooks)
         for module, name in NATIVE_WRITERS.items():
@@ -175,7 +108,7 @@ class OwnModelWatch:
 
         @functools.wraps(original, updated=())
         def watched(*args: Any, **named: Any) -> Any:
-            if self._is_in_step:
+            if self.is_in_step:
                 note(*args, **named)
             return original(*args, **named)
 

@@ -14,17 +14,18 @@ import transformers
 from weir._prepare.alone import AloneRecord
 from weir._prepare.boundaries import Boundaries
 from weir._prepare.data import SiteBatches
-from weir._prepare.data_description import describe_trainer_data
+from weir._prepare.data_description import count_batches, describe_data
 from weir._prepare.devices import warn_of_smaller_batch
 from weir._prepare.kept import adapt_kept
-from weir._prepare.output_folders import TransformersOutput, is_earlier_result
+from weir._prepare.output_folders import TransformersOutput
 from weir._prepare.placement import TrainerPlacement
 from weir._prepare.schedulers import TimelineSchedulers
 from weir._prepare.site import Site
 from weir._prepare.timeline import Timeline
-from weir._protocol.notices import UnsupportedError, warn
+from weir._protocol.notices import UnsupportedError
 from weir._round.metric_names import name_metric, select_model_metrics
 from weir._torch.optimizers import unwrap_optimizer, unwrap_scheduler
+from weir.machines import _count_machines
 
 PRIVATE_METHODS = {
     "_run_epoch": ("epoch", "train_dataloader", "steps_in_epoch", "num_update_steps_per_epoch"),
@@ -75,7 +76,6 @@ class TimelineCallback(transformers.TrainerCallback):
         self._is_first_step = True
         for name in PRIVATE_METHODS:
             setattr(trainer, name, getattr(self, "_" + name.lstrip("_")))
-        self._own_train, trainer.train = trainer.train, self._train
 
     @property
     def timeline(self) -> Timeline:
@@ -88,24 +88,30 @@ class TimelineCallback(transformers.TrainerCallback):
         trainer, loader = self._trainer, named["train_dataloader"]
         if self._timeline is not None:
             raise UnsupportedError("weir.hf.prepare trains once: for stages, use weir.hf.Callback")
-        if state.global_step:
+        if state.global_step >= state.max_steps:
             raise UnsupportedError(
-                "weir.hf.prepare restores the trainer itself: pass no resume_from_checkpoint"
+                f"weir.hf.prepare: the checkpoint is of step {state.global_step}, so nothing is "
+                "left to train: raise num_train_epochs or max_steps, or pass no "
+                "resume_from_checkpoint"
             )
-        data, optimizer = (
-            describe_trainer_data(loader, "weir.hf"),
-            unwrap_optimizer(trainer.optimizer),
-        )
+        data, optimizer = describe_data(loader), unwrap_optimizer(trainer.optimizer)
         warn_of_smaller_batch(args.n_gpu, args.per_device_train_batch_size)
         self._batches = SiteBatches(loader, self._site.client)
         accumulated = args.gradient_accumulation_steps
-        self._epoch_steps = -(-len(loader) // accumulated)
-        self._last_step_batches = (len(loader) - 1) % accumulated + 1
+        length = count_batches(loader) or state.max_steps * accumulated  # a stream is one epoch
+        self._epoch_steps = -(-length // accumulated)
+        self._last_step_batches = (length - 1) % accumulated + 1
         schedulers = TimelineSchedulers(optimizer, [unwrap_scheduler(trainer.lr_scheduler)], {})
         self._timeline = Timeline(self._site, trainer.model, schedulers, self._batches)
         intervals = [state.eval_steps] if args.eval_strategy == "steps" else []
         intervals += [state.save_steps] if args.save_strategy == "steps" else []
         boundaries = Boundaries(state.max_steps, self._epoch_steps, 0, (*filter(None, intervals),))
+        if first := state.global_step:  # it may lie anywhere in an epoch, so only steps count
+            every = self._epoch_steps, *boundaries.intervals
+            boundaries = Boundaries(state.max_steps - first, 0, 0, every, first=first)
+            self._batches.epoch, done = divmod(first, self._epoch_steps)
+            if self._batches.is_stream:
+                self._batches.position = done * accumulated // _count_machines()
         scaler = trainer.accelerator.scaler
         keep = [_TrainerState(trainer), *([scaler] if scaler else []), *self._keep]
         placement = TrainerPlacement(schedulers, has_hooks=_has_step_hooks(trainer))
@@ -146,27 +152,16 @@ class TimelineCallback(transformers.TrainerCallback):
         """Notes the mean training loss, for a script that never evaluates."""
         self._site.record_final(_select_train_loss(named.get("logs") or {}))
 
-    def _train(self, resume_from_checkpoint: Any = None, *args: Any, **named: Any) -> Any:
-        """Lets a script that resumes from its newest checkpoint run a second time."""
-        if is_earlier_result(resume_from_checkpoint, self._trainer.args.output_dir):
-            resume_from_checkpoint = None
-            warn(
-                "checkpoint_not_resumed",
-                "resume_from_checkpoint names the result of an earlier run, so this run trains "
-                "from the beginning. To continue from that model, load it with from_pretrained",
-            )
-        if resume_from_checkpoint is None and not args:
-            return self._own_train(**named)
-        return self._own_train(resume_from_checkpoint, *args, **named)
-
-    def _set_step(self, step: int) -> None:
-        state = self._trainer.state
+    def _set_step(self, position: int) -> None:
+        state, step = self._trainer.state, self.timeline.boundaries.first + position
         state.global_step, state.epoch = step, step / self._epoch_steps
 
     def _run_epoch(self, **named: Any) -> None:
         steps_in_epoch = _ENDLESS_STEPS * self._trainer.args.gradient_accumulation_steps
         endless = {"num_update_steps_per_epoch": _ENDLESS_STEPS, "steps_in_epoch": steps_in_epoch}
-        type(self._trainer)._run_epoch(self._trainer, **named | endless | {"train_dataloader": ()})
+        # weir has the position in the data, and seeds each round.
+        unused = {"train_dataloader": (), "resume_from_checkpoint": None}
+        type(self._trainer)._run_epoch(self._trainer, **named | endless | unused)
 
     def _get_batch_samples(self, _: Any, count: int, *more: Any, **named: Any) -> Any:
         timeline, trainer = self.timeline, self._trainer
@@ -177,20 +172,22 @@ class TimelineCallback(transformers.TrainerCallback):
             trainer._globalstep_last_logged = trainer._initial_global_step = (
                 trainer.state.global_step
             )
-        if timeline.is_last_step and timeline.boundary % self._epoch_steps == 0:
+        end = timeline.boundaries.first + timeline.boundary
+        if timeline.is_last_step and end % self._epoch_steps == 0:
             count = self._last_step_batches
         self._loss_before_step = trainer._tr_loss.clone()
         return type(trainer).get_batch_samples(trainer, self._batches, count, *more, **named)
 
     def _maybe_log_save_evaluate(self, *args: Any, **named: Any) -> None:
         trainer, control = self._trainer, self._trainer.control
-        if not self.timeline.is_at_boundary and (control.should_evaluate or control.should_save):
+        is_own = not self.timeline.is_at_boundary and _count_machines() > 1
+        if is_own and (control.should_evaluate or control.should_save):
             control.should_evaluate = control.should_save = False
-            if not self.timeline.boundaries.includes(trainer.state.global_step):
-                warn(
-                    "evaluation_of_own_model",
-                    "a callback has asked for an evaluation or a checkpoint where the model is "
-                    "this machine's own, so weir has left that out: use eval_steps and save_steps",
+            boundaries = self.timeline.boundaries
+            if not boundaries.includes(trainer.state.global_step - boundaries.first):
+                self.timeline.refuse_own_model(
+                    "has a callback that asks for an evaluation or a checkpoint",
+                    "Use eval_steps and save_steps",
                 )
         type(trainer)._maybe_log_save_evaluate(trainer, *args, **named)
 

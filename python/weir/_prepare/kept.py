@@ -28,6 +28,12 @@ def adapt_kept(keep: Sequence[Any], frame: FrameType | None) -> list[Any]:
     return [*objects, _Variables(frame, names)] if frame and names else objects
 
 
+def write_locals(frame: FrameType) -> None:
+    """Gives a function the changes of its `f_locals`, which is a copy before Python 3.13."""
+    if sys.version_info < (3, 13):
+        ctypes.pythonapi.PyFrame_LocalsToFast(ctypes.py_object(frame), ctypes.c_int(0))
+
+
 def _adapt(item: Any) -> Any:
     if hasattr(item, "state_dict") and hasattr(item, "load_state_dict"):
         return item
@@ -80,8 +86,7 @@ class _Variables:
         own, shared = self._frame.f_locals, self._frame.f_globals
         for name in state.keys() & self._names:
             (own if name in self._locals else shared)[name] = state[name]
-        if sys.version_info < (3, 13):  # until then, f_locals is a copy
-            ctypes.pythonapi.PyFrame_LocalsToFast(ctypes.py_object(self._frame), ctypes.c_int(0))
+        write_locals(self._frame)
         for name in state.keys() & self._attributes:
             owner, attribute = self._find_owner(name)
             if owner is not None:

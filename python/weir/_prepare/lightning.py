@@ -15,7 +15,7 @@ from weir._prepare.alone import AloneRecord
 from weir._prepare.average import MovingAverage, find_averages
 from weir._prepare.boundaries import Boundaries
 from weir._prepare.data import SiteBatches
-from weir._prepare.data_description import describe_trainer_data
+from weir._prepare.data_description import describe_data
 from weir._prepare.kept import adapt_kept
 from weir._prepare.output_folders import LightningOutput
 from weir._prepare.placement import TrainerPlacement
@@ -75,12 +75,9 @@ class TimelineHooks:
             trainer.lr_scheduler_configs,
         )
         loader = loop._combined_loader.flattened[0]
-        data, boundaries = (
-            describe_trainer_data(loader, "weir.lightning"),
-            _find_boundaries(trainer),
-        )
+        data, boundaries = describe_data(loader), _find_boundaries(trainer)
         batches = SiteBatches(loader, self._site.client, loop._combined_loader)
-        batches._length = trainer.num_training_batches
+        batches._length = None if batches.is_stream else trainer.num_training_batches
         by_epoch = [c for c in configs if c.interval == "epoch" and not c.reduce_on_plateau]
         schedulers = TimelineSchedulers(
             optimizer, [c.scheduler for c in configs], {c.scheduler: c.frequency for c in by_epoch}
@@ -115,11 +112,8 @@ class TimelineHooks:
         self._output.translate_checkpoint(checkpoint)
         timeline = self._fetcher and self._fetcher.timeline
         if timeline and not (timeline.is_at_boundary or timeline.has_ended):
-            warn(
-                "own_model",
-                "the trainer saves a checkpoint within a round, where the model is this machine's "
-                "own: use every_n_train_steps in place of train_time_interval",
-                "saves",
+            timeline.refuse_own_model(
+                "saves a checkpoint", "Use every_n_train_steps in place of train_time_interval"
             )
 
     def on_test_end(self, trainer: Any, module: Any) -> None:
@@ -156,6 +150,9 @@ class _Fetcher:
     def begin_epoch(self) -> None:
         if self.timeline.begin_stretch():
             self._set_epoch((self.timeline.boundary - 1) // self.timeline.boundaries.epoch)
+            progress = self._loop.epoch_loop.batch_progress
+            if progress.is_last_batch:  # as a checkpoint has it, which would skip this epoch
+                progress.reset_on_run()
 
     def __iter__(self) -> _Fetcher:
         return self
@@ -166,7 +163,9 @@ class _Fetcher:
             timeline.begin_step()
             self._step = timeline.step
             self._set_counters(self._step, self._step // epoch)
-            self._loop.epoch_loop._batches_that_stepped = self._step  # the loggers' step
+            self._loop.epoch_loop._batches_that_stepped = (
+                self._trainer.global_step
+            )  # for the loggers
             first = self._loop.epoch_loop.batch_progress.current.ready
             self._batches_left = min(
                 trainer.accumulate_grad_batches, trainer.num_training_batches - first
@@ -208,18 +207,24 @@ class _Fetcher:
         ) * trainer.accumulate_grad_batches
         batches = min(in_epoch, trainer.num_training_batches)
         progress = loop.batch_progress
-        counts = {"current": batches, "total": epoch * trainer.num_training_batches + batches}
+        first = self.timeline.boundaries.first
+        counts = {
+            "current": batches,
+            "total": (first + epoch) * trainer.num_training_batches + batches,
+        }
         for name, count in counts.items():
             tracker = getattr(progress, name)
             tracker.ready = tracker.started = tracker.processed = tracker.completed = count
         progress.is_last_batch = batches == trainer.num_training_batches
         optimizer_steps = loop.automatic_optimization.optim_progress.optimizer.step.total
-        optimizer_steps.ready = optimizer_steps.completed = steps
+        optimizer_steps.ready = optimizer_steps.completed = (
+            steps + first * self.timeline.boundaries.epoch
+        )
         self._set_epoch(epoch)
 
     def _set_epoch(self, epoch: int) -> None:
         for tracker in (self._loop.epoch_progress.current, self._loop.epoch_progress.total):
-            shift = epoch - tracker.processed
+            shift = self.timeline.boundaries.first + epoch - tracker.processed
             for name in ("ready", "started", "processed", "completed"):
                 setattr(tracker, name, getattr(tracker, name) + shift)
 
@@ -280,8 +285,10 @@ def _check_trainer(trainer: Any, module: Any) -> None:
         "several training loaders": len(loop._combined_loader.flattened) != 1,
         "reload_dataloaders_every_n_epochs": trainer.reload_dataloaders_every_n_epochs,
         "dataloader_iter": hasattr(loop._data_fetcher, "_batch_idx"),
-        "ckpt_path, since weir restores the trainer itself": trainer.global_step,
         "fit without max_epochs or max_steps": math.isinf(trainer.estimated_stepping_batches),
+        "a stream without a length or limit_train_batches": math.isinf(
+            trainer.num_training_batches
+        ),
         "a val_check_interval that is a time": trainer.val_check_batch is None,
         "a scheduler of steps with a frequency or a metric": any(
             c.interval == "step" and (c.frequency != 1 or c.reduce_on_plateau) for c in configs
@@ -331,7 +338,14 @@ def _find_boundaries(trainer: Any) -> Boundaries:
         else:
             in_epoch = interval // accumulated
     steps, epoch = int(trainer.estimated_stepping_batches), -(-batches // accumulated)
-    return Boundaries(steps, epoch, in_epoch, tuple(sorted(intervals)))
+    done = trainer.global_step  # those of the checkpoint in ckpt_path
+    if done >= steps or any(done % interval for interval in (epoch, *intervals)):
+        raise UnsupportedError(
+            f"weir.lightning.prepare: ckpt_path is of step {done} of {steps}: resume from the end "
+            "of an epoch that all intervals of steps divide, and raise max_epochs beyond it. Or "
+            "load only the weights, with load_from_checkpoint"
+        )
+    return Boundaries(steps - done, epoch, in_epoch, tuple(sorted(intervals)), first=done // epoch)
 
 
 def _find_monitored_metric(trainer: Any) -> dict[str, str]:

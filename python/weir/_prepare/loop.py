@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import operator
-from collections.abc import Iterator, Mapping, Sequence, Sized
+from collections.abc import Iterator, Mapping, Sequence
 from types import FrameType
 from typing import Any
 
@@ -13,15 +13,17 @@ import torch
 from weir._prepare.average import find_averages
 from weir._prepare.boundaries import Boundaries
 from weir._prepare.data import SiteBatches, rewind_batches
-from weir._prepare.data_description import describe_data
+from weir._prepare.data_description import count_batches, describe_data
 from weir._prepare.habits import OwnModelWatch
 from weir._prepare.kept import adapt_kept
 from weir._prepare.placement import Placement
+from weir._prepare.refusals import check_arguments
 from weir._prepare.schedulers import TimelineSchedulers
 from weir._prepare.site import Site
 from weir._prepare.timeline import Timeline
+from weir._prepare.variables import CarriedVariables
 from weir._protocol.notices import UnsupportedError
-from weir._torch.optimizers import unwrap_optimizer, unwrap_scheduler
+from weir._torch.optimizers import is_fabrics, shares_groups, unwrap_optimizer, unwrap_scheduler
 from weir._torch.parallel import unwrap
 
 _MIN_EVERY = 3  # two numbers in each interval are those of dry iterations
@@ -47,19 +49,18 @@ class Loop:
         self.is_step_told = self.is_batch_told = False
         self.taken_batches: int | None = None
         """Those of the epoch that has just ended."""
+        self.taken_samples = 0
         self._model = model = _join_models(model)
-        optimizers = [unwrap_optimizer(o) for o in _to_list(optimizer)]
+        optimizers = list_optimizers(optimizer)
         given = [unwrap_scheduler(s) for item in schedulers for s in _to_list(item)]
-        _check_arguments(model, optimizers, given)
+        check_arguments(model, optimizers, given)
         self._buffers: list[tuple[torch.Tensor, torch.Tensor]] = []  # before a dry iteration
-        self._data = _describe_batches(loader)
+        self._data = {} if loader is None else describe_data(loader)
         self.batches = SiteBatches(() if loader is None else loader, site.client)
         self.schedulers = TimelineSchedulers(optimizers, given)
         self.averages = find_averages(model, ema)
         self.timeline = Timeline(site, model, self.schedulers, self.batches, self.averages)
-        self.own_model = OwnModelWatch(
-            model, lambda: self.timeline.steps.count, self.timeline.hooks
-        )
+        self.own_model = OwnModelWatch(model, self.timeline.refuse_own_model, self.timeline.hooks)
         self.schedulers.adopt_later_scheduler()
 
     def start(
@@ -73,14 +74,15 @@ class Loop:
     ) -> None:
         """Describes the script to weir. `frame` has the variables that `keep` names."""
         keep = [*own_state, *adapt_kept(self._keep, frame)]
-        self.own_model.intervals = boundaries.intervals
+        shared = [*self._model.parameters(), *self._model.buffers()]
+        shared += [tensor for average in self.averages for tensor in average.list_tensors()]
         self.timeline.start(
             boundaries,
             self._data,
             keep,
             placement,
             metrics=self._metrics,
-            keeps_variables=bool(self._keep),
+            variables=CarriedVariables(frame, shared, by_steps=not boundaries.epoch),
             can_skip=can_skip,
         )
         self.site.exit_handler.end_training = self._end_training
@@ -101,11 +103,20 @@ class Loop:
         """Whether the script may compute its rate from `len(loader)` within an epoch."""
         return self.is_batch_told or self.schedulers.own_rates.is_in_use
 
-    def count_batches(self, form: str) -> int:
-        """Returns the length of the loader, which a form of the loop needs."""
+    def require_loader(self, form: str) -> None:
+        """Refuses a form of the loop that takes its batches from a loader, if there is none."""
         if self.loader is None:
             raise UnsupportedError(
                 f"loader.{form} needs a loader: pass it to weir.prepare, or loop with loader.range"
+            )
+
+    def count_batches(self) -> int:
+        """Returns the length of an epoch."""
+        self.require_loader("epochs")
+        if self.batches.is_stream and not count_batches(self.loader):
+            raise UnsupportedError(
+                "weir.prepare: the loader is a stream without a length, so weir cannot plan its "
+                "epochs: loop with `for step, batch in loader.steps(n)`, or give it a __len__"
             )
         return require_positive("len(loader)", len(self.loader))
 
@@ -150,15 +161,21 @@ class Loop:
         timeline = self.timeline
         if not (timeline.is_at_boundary or timeline.has_ended or self.schedulers.ignores_calls):
             raise UnsupportedError(
-                "weir.prepare: the script has left its loop amid the steps, where the model and "
-                "the count are this machine's own: stop after an epoch. For a limit of steps, "
-                "loop with `for step, batch in loader.steps(n)`"
+                "weir.prepare: the script has left its loop amid the steps, where the model is "
+                "this machine's own: leave the `for` loop over the loader with `break`. For a "
+                "limit of steps, loop with `for step, batch in loader.steps(n)`"
             )
 
     def stop_early(self) -> None:
         """Ends the run after a `break`."""
         with self.report_errors():
-            self._end_training()
+            self.leave_round()
+            self.timeline.end_training()
+
+    def leave_round(self) -> None:
+        """Gives a script that has left its steps the global model."""
+        self.own_model.end_step()
+        self.timeline.leave_round()
 
     @contextlib.contextmanager
     def report_errors(self) -> Iterator[None]:
@@ -205,47 +222,16 @@ def _to_list(item: Any) -> list[Any]:
     return [x for x in (item if isinstance(item, list | tuple) else [item]) if x is not None]
 
 
+def list_optimizers(given: Any) -> list[Any]:
+    """Returns the torch optimisers. Of a wrapper and its inner optimiser, the first counts."""
+    found: list[Any] = []
+    for optimizer in map(unwrap_optimizer, _to_list(given)):
+        if not any(shares_groups(optimizer, other) for other in found):
+            found.append(optimizer)
+    return found
+
+
 def _join_models(model: Any) -> Any:
-    is_list = isinstance(model, list | tuple) and all(isinstance(m, torch.nn.Module) for m in model)
-    return torch.nn.ModuleList(map(unwrap, model)) if is_list else model
-
-
-def _describe_batches(loader: Any) -> dict[str, Any]:
-    if loader is None:
-        return {}
-    is_collection = isinstance(loader, Sized) and not hasattr(loader, "dataset")
-    return {"samples": len(loader)} if is_collection else describe_data(loader)
-
-
-def _check_arguments(model: Any, optimizers: Sequence[Any], schedulers: Sequence[Any]) -> None:
-    order = (
-        "weir.prepare takes the torch module, its optimiser, the loader and the schedulers, in "
-        "this order. For several modules or optimisers, pass lists"
-    )
-    if not hasattr(model, "named_parameters"):
-        raise UnsupportedError(order)
-    if not (optimizers and all(hasattr(o, "param_groups") for o in optimizers)):
-        raise UnsupportedError(
-            "weir.prepare has no optimiser as its second argument: if the script updates its "
-            f"weights by hand, let torch.optim.SGD do that. {order}"
-        )
-    for parameter_name, parameter in model.named_parameters():
-        if torch.nn.parameter.is_lazy(parameter):
-            raise UnsupportedError(
-                f"weir.prepare: {parameter_name} has no shape yet: pass one batch through the "
-                "model before you create the optimiser"
-            )
-    scheduled = [unwrap_optimizer(getattr(s, "optimizer", None)) for s in schedulers]
-    for scheduler, optimizer in zip(schedulers, scheduled, strict=True):
-        if not any(optimizer is own for own in optimizers):
-            raise UnsupportedError(
-                f"weir.prepare: the {type(scheduler).__name__} is no scheduler of the optimiser: "
-                "pass other objects in keep=[...]"
-            )
-    # An optimiser that is loaded from a checkpoint may have had a scheduler for its warm-up.
-    unscheduled = [o for o in optimizers if not o.state and not any(o is s for s in scheduled)]
-    if any("initial_lr" in group for o in unscheduled for group in o.param_groups):
-        raise UnsupportedError(
-            "weir.prepare: the optimiser has a scheduler, which weir must move: pass it too, "
-            "after the loader"
-        )
+    if isinstance(model, list | tuple) and all(isinstance(m, torch.nn.Module) for m in model):
+        return torch.nn.ModuleList(unwrap(_join_models(m)) for m in model)
+    return model.module if is_fabrics(model) else model

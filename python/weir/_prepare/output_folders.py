@@ -110,21 +110,6 @@ class MovedFolder:
         shutil.copy2(source, target)
 
 
-_RESULT_MARK = ".weir-result"
-
-
-def is_earlier_result(checkpoint: Any, output_dir: str) -> bool:
-    """Returns whether a trainer's `resume_from_checkpoint` names what a run has left behind."""
-    if checkpoint is True:  # the newest
-        found = [p for p in Path(output_dir).glob("checkpoint-*") if _read_step(p).isdecimal()]
-        checkpoint = max(found, key=lambda path: int(_read_step(path)), default=None)
-    return bool(checkpoint) and Path(checkpoint, _RESULT_MARK).exists()
-
-
-def _read_step(checkpoint: Path) -> str:
-    return checkpoint.name.removeprefix("checkpoint-")
-
-
 class TransformersOutput:
     """Moves the `output_dir` of a `transformers.Trainer` for the time of training."""
 
@@ -136,9 +121,6 @@ class TransformersOutput:
     def restore(self) -> None:
         """Runs when the trainer has loaded its best model, and has saved its last file."""
         self._trainer.args.output_dir, state = self._folder.own, self._trainer.state
-        for checkpoint in Path(self._folder.moved).glob("checkpoint-*"):
-            with contextlib.suppress(OSError):
-                (checkpoint / _RESULT_MARK).touch()
         if self._folder.publish(self._edit_state) and state.best_model_checkpoint:
             state.best_model_checkpoint = self._folder.translate(state.best_model_checkpoint)
 

@@ -27,6 +27,8 @@ class OwnRates:
     def __init__(self, optimizers: Sequence[Any]) -> None:
         self.is_told = False
         """Whether the script has got the number of its step from weir."""
+        self.is_epoch_start = False
+        """Whether the iteration is the first of its epoch, whose number may set the rate."""
         self._optimizers = optimizers
         self._accepted = self._read()  # as weir or a scheduler has left them
         self._changed: set[int] = set()  # the groups that the last iteration has set
@@ -52,7 +54,8 @@ class OwnRates:
 
     def check(self) -> None:
         """Runs within an iteration. It refuses a new rate that cannot come from weir's numbers."""
-        if self._is_verified and self.is_told:  # a comparison may wait for the device
+        # A comparison may wait for the device.
+        if self._is_verified if self.is_told else self.is_epoch_start:
             self.accept()
             return
         rates = self._read()

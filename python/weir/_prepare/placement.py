@@ -76,17 +76,19 @@ class TrainerPlacement(Placement):
         self._due = self._missed = 0
 
     def _choose_positions(self, request: Request, boundaries: Boundaries) -> list[int]:
-        last = boundaries.find_next(request.position) - 1
+        last, first = boundaries.find_next(request.position) - 1, boundaries.first
+        epoch = boundaries.epoch or boundaries.intervals[0]  # a resumed trainer has it there
 
         def rank(step: int) -> int:
             if step == last:
                 return MAX_RANK
-            return max(rank_step(step), rank_number(step % boundaries.epoch))
+            return max(rank_step(first + step), rank_number((first + step) % epoch))
 
         steps = range(request.position, max(request.end, request.position + 1))
         chosen = choose_steps(steps, request.steps, rank)
         if self._has_hooks:
-            self._count_missed_hooks(steps, set(chosen), boundaries.epoch)
+            numbers = range(first + steps.start, first + steps.stop)
+            self._count_missed_hooks(numbers, {first + step for step in chosen}, epoch)
         return chosen
 
     def _count_missed_hooks(self, steps: range, chosen: set[int], epoch: int) -> None:

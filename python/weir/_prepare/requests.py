@@ -7,13 +7,10 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from typing import Any, NamedTuple
 
-import torch
-
 from weir._prepare.early_steps import EarlySteps
 from weir._prepare.moments import Moments
 from weir._prepare.site import Site
 from weir._prepare.state080 import convert_states
-from weir._protocol.notices import UnsupportedError
 from weir._round.evaluation import Evaluator
 from weir._round.exchange import Exchange
 from weir._round.large_state import LargeState
@@ -70,15 +67,6 @@ class Request(NamedTuple):
         return int(self.message["version"])
 
 
-def _refuse_lazy_layers(model: Any) -> None:
-    for name, parameter in model.named_parameters():
-        if torch.nn.parameter.is_lazy(parameter):
-            raise UnsupportedError(
-                f"weir.prepare: {name} belongs to a lazy layer, and has no shape yet: pass one "
-                "batch through the model before you build the optimiser"
-            )
-
-
 class TimelineRequests:
     """Receives the requests of a script's timeline, and answers them through an `Exchange`."""
 
@@ -92,7 +80,6 @@ class TimelineRequests:
     ) -> None:
         self._site, self._optimizers = site, list(optimizers)
         start = site.welcome.get("start")
-        _refuse_lazy_layers(model)
         self.module = site.job.bind_module(model, (), start, site.rules)
         evaluator = Evaluator(site.job.ranks, self.module, model, None, {}, True, 1)
         self.requests = Requests(site.connection, evaluator, site.ending)
@@ -107,7 +94,7 @@ class TimelineRequests:
         saved = [self._large_state] if self._large_state else self._optimizers
         self._kept = Kept(site.job.ranks, self.module, saved, keep, convert_states)
         self._round_began = 0.0  # as if its early steps had come just before its request
-        noise = NoiseGuard(site.welcome["kind"], only_warns=True)
+        noise = NoiseGuard(site.welcome["kind"])
         self.exchange = Exchange(
             site.connection, self.requests, evaluator, noise, self._kept, has_start=bool(start)
         )

@@ -12,7 +12,7 @@ from torch.optim.lr_scheduler import LRScheduler, OneCycleLR
 
 from weir._prepare.own_rates import OwnRates
 from weir._protocol.notices import UnsupportedError, warn
-from weir._torch.optimizers import allow_early_steps, unwrap_optimizer
+from weir._torch.optimizers import allow_early_steps, shares_groups
 
 
 class TimelineSchedulers:
@@ -176,18 +176,10 @@ class TimelineSchedulers:
             return None
         return float(judges[0].optimizer.param_groups[0]["lr"])
 
-    def check_between_epochs(self, *, has_lost_variables: bool) -> None:
-        """Names a rate that the script sets itself, if this process has not seen all epochs."""
+    def check_between_epochs(self) -> None:
+        """Names a rate that the script sets itself, if this machine has not seen all epochs."""
         if self._has_missed and self.own_rates.have_changed():
             _warn_of_lag("the script's own code")
-        elif has_lost_variables and self.own_rates.have_changed():
-            warn(
-                "scheduler_not_caught_up",
-                "the script sets its learning rate between epochs, and has started again. If it "
-                "computes the rate from a variable of its own, that has begun afresh: name it in "
-                "weir.prepare(..., keep=[...])",
-                "lost variables",
-            )
 
     def release(self) -> None:
         """Leaves the schedulers to the script, after the run."""
@@ -288,7 +280,7 @@ class _LaterScheduler:
 
     def is_new(self, scheduler: Any) -> bool:
         """Returns whether a call of `step` comes from the constructor of one of the optimisers'."""
-        is_own = any(unwrap_optimizer(scheduler.optimizer) is own for own in self._optimizers)
+        is_own = any(shares_groups(scheduler.optimizer, own) for own in self._optimizers)
         return is_own and getattr(scheduler, "_step_count", None) == 0
 
     def adopt(self, scheduler: Any, first_step: Callable[[], Any], epoch: int) -> None:

@@ -32,6 +32,8 @@ class Site(Handshake):
     exit_handler: _PreparedExit
     ended_client: int | None = None
     """The client of this process, once its script has ended the run's training."""
+    later_stage: Any = None
+    """The `LaterStage` of that script."""
     _has_joined = False
 
     def __init__(self) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from types import FrameType
 
 from weir._prepare.boundaries import Boundaries
+from weir._prepare.data_description import count_batches
 from weir._prepare.loop import Loop, check_numbers, require_work
 from weir._prepare.numbering import DrySteps
 from weir._prepare.placement import RangePlacement
@@ -58,12 +59,9 @@ class StepLoop:
             return
         position = timeline.position if timeline.steps.is_dry else self._placement.position
         number, before = self._dry.avoid(timeline.boundaries.first + position), timeline.steps.count
-        if self._form == "range":
-            loop.batches.first_batches.watch_next_input()
         loop.own_model.begin_step()
         yield self._tell(number)
         loop.own_model.end_step()
-        loop.batches.first_batches.stop_watching()
         is_skipped = timeline.steps.count == before
         self._check_skips(is_skipped=is_skipped)
         timeline.end_iteration(is_skipped=is_skipped)
@@ -99,7 +97,8 @@ class StepLoop:
     def _tell(self, number: int) -> int:
         loop = self._loop
         loop.step, self._iterations = number, self._iterations + 1
-        loop.batch = number % len(loop.loader) if self._form == "steps" else 0
+        length = count_batches(loop.loader) if self._form == "steps" else 1
+        loop.batch = number % length if length else number
         return number
 
     def _check_skips(self, *, is_skipped: bool) -> None:

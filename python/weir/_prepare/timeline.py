@@ -16,9 +16,10 @@ from typing import Any
 from weir._prepare.average import MovingAverage
 from weir._prepare.boundaries import Boundaries
 from weir._prepare.data import SiteBatches, rewind_batches
-from weir._prepare.habits import advise_on_own_model, watch_later_training
+from weir._prepare.habits import LaterStage, advise_on_own_model
 from weir._prepare.placement import Placement
 from weir._prepare.rate_factor import RateFactor, can_raise_rate
+from weir._prepare.refusals import check_training, find_accountants
 from weir._prepare.requests import Request, TimelineRequests
 from weir._prepare.running_statistics import RunningStatistics
 from weir._prepare.schedulers import TimelineSchedulers
@@ -27,11 +28,17 @@ from weir._prepare.step_timer import StepTimer
 from weir._prepare.steps import StepWatch
 from weir._prepare.validated_weights import ValidatedWeights
 from weir._prepare.validations import Validations
+from weir._prepare.variables import CarriedVariables
 from weir._protocol.notices import UnsupportedError, warn
 from weir._round.copies import UnnamedAverages
 from weir._round.losses import Losses
 from weir._round.skipped_steps import SkippedSteps
+from weir._torch.optimizers import find_inner_optimizer
+from weir.machines import _count_machines
 from weir.trainer import Report
+
+# After this share of the run, a refusal would cost more than a checkpoint of one machine's model.
+_MAX_REFUSED_SHARE = 1 / 3
 
 
 class _Phase(enum.Enum):
@@ -50,6 +57,8 @@ class _Round:
     """The steps to take, with those that follow the update."""
     early: int
     """The steps of the last round that count for this one's update."""
+    first_count: int
+    """The optimiser's steps in this process before the round."""
     steps: int = 0
     batches: int = 0
     sent_after: int | None = None
@@ -77,6 +86,7 @@ class Timeline:
         averages: Sequence[MovingAverage] = (),
     ) -> None:
         """Watches the optimisers. `start` begins the run."""
+        check_training(model, schedulers.optimizers)
         self.boundaries = Boundaries(0)
         self.position = 0
         """Of the version that the script validates, or from which its stretch continues."""
@@ -85,8 +95,11 @@ class Timeline:
         self.hooks = ExitStack()
         """Removes what weir has installed in torch, at the end of training."""
         self.hooks.callback(schedulers.release)
+        self.hooks.callback(batches.leave_loader)
+        self.hooks.callback(batches.first_inputs.stop_watching)
         self.steps = StepWatch(schedulers.optimizers, model, self._check_step, self.hooks)
-        self._rate_factor = RateFactor(schedulers.optimizers, self.hooks)
+        self._stepped = [find_inner_optimizer(optimizer) for optimizer in schedulers.optimizers]
+        self._rate_factor = RateFactor(self._stepped, self.hooks)
         self._timer = StepTimer(model)
         self._statistics = RunningStatistics(model)
         self._site, self._model, self._schedulers = site, model, schedulers
@@ -101,7 +114,8 @@ class Timeline:
         self._unvalidated = 0  # the end of the last round, in the kept state
         self._data_before_dry_step: dict[str, Any] | None = None
         self._judged_rate: dict[str, float] = {}  # until the next update reports it
-        self._has_had_stretch = self._has_lost_variables = False
+        self._has_had_stretch = self._has_lost_variables = self._has_named_own_model = False
+        self._accountants = find_accountants()
 
     def start(
         self,
@@ -111,7 +125,7 @@ class Timeline:
         placement: Placement,
         *,
         metrics: Mapping[str, str] | None = None,
-        keeps_variables: bool = True,
+        variables: CarriedVariables | None = None,
         can_skip: bool = True,
     ) -> TimelineRequests:
         """Describes the script to weir.
@@ -122,7 +136,7 @@ class Timeline:
             keep: Objects that survive a restart, besides the optimisers, schedulers and batches.
             placement: Decides for which steps of the script this machine's steps stand.
             metrics: The metric that selects the best model, with its direction.
-            keeps_variables: Whether they include the script's best score and patience.
+            variables: Those of the script's own loop.
             can_skip: Whether a stretch may end at a later boundary than it has begun for.
 
         """
@@ -130,7 +144,7 @@ class Timeline:
             raise UnsupportedError("weir.prepare trains once: for stages, use weir.join")
         self._stated = self.boundaries = boundaries
         self._placement = placement
-        self._keeps_variables, self._can_skip = keeps_variables, can_skip
+        self._variables, self._can_skip = variables, can_skip
         schedulers = self._schedulers
         own = [*schedulers.all, schedulers, self._batches, self._validations, self, *self._averages]
         self._requests = TimelineRequests(
@@ -139,8 +153,10 @@ class Timeline:
         self.validated_weights = ValidatedWeights(
             self._requests.module, self._requests.exchange.load_version
         )
-        self._unnamed_averages = UnnamedAverages(self._requests.module, schedulers.optimizers)
-        fixed = {} if all(map(can_raise_rate, schedulers.optimizers)) else {"fixed_rate": True}
+        self._unnamed_averages = UnnamedAverages(
+            self._requests.module, [*schedulers.optimizers, *self._stepped]
+        )
+        fixed = {} if all(map(can_raise_rate, self._stepped)) else {"fixed_rate": True}
         self._requests.describe({**boundaries.describe(), **data, **fixed}, metrics or {})
         self._site.exit_handler.watch_rounds(self, is_unlimited=True)
         self._site.exit_handler.end_training = self.end_training
@@ -211,6 +227,7 @@ class Timeline:
                 self.show_version()
             self.steps.is_dry, self._data_before_dry_step = True, self._batches.state_dict()
         self._schedulers.begin_iteration()
+        self._batches.first_inputs.begin_step()
 
     def show_version(self) -> None:
         """Gives the script the version of the open request, before the round's first step."""
@@ -238,6 +255,7 @@ class Timeline:
 
     def end_step(self) -> None:
         """Exchanges the model if the round is complete. The script may then be at a boundary."""
+        self._batches.first_inputs.end_step()
         if self.steps.is_dry or self._round is None:
             self._end_dry_step()
         else:
@@ -252,31 +270,54 @@ class Timeline:
             self._validations.report(metrics)
         elif self.has_ended:
             self._site.record_final(metrics)
-        elif self._round is not None and not self.steps.is_dry:
-            warn(
-                "metrics_of_own_model",
-                "loader.report is ignored within an epoch, where the model is this machine's own: "
-                "call it after the loop over the batches. "
-                + advise_on_own_model(self.boundaries.intervals),
-            )
+        elif self._round is not None and not self.steps.is_dry and self._has_stepped(self._round):
+            self.refuse_own_model("calls loader.report")
+
+    def refuse_own_model(self, action: str, advice: str = "") -> None:
+        """Stops a script that takes this machine's model for the run's. One machine has that."""
+        if _count_machines() == 1 or self._has_named_own_model:
+            return
+        text = (
+            f"weir.prepare: the script {action} within a round, where the model is this machine's "
+            f"own. {advice or advise_on_own_model(self.boundaries.intervals)}"
+        )
+        if self.position <= _MAX_REFUSED_SHARE * self.boundaries.steps:
+            raise UnsupportedError(text)
+        self._has_named_own_model = True
+        warn("own_model", text)
+
+    def leave_round(self) -> None:
+        """Runs after a `break` amid the steps. It sends them, and shows the global model."""
+        if self._phase is not _Phase.TRAINING:
+            return
+        round, self.steps.is_dry = self._round, False
+        self._schedulers.end_dry_iteration()
+        if round is not None and self._has_stepped(round):
+            round.steps, round.batches = round.steps + 1, round.batches + 1
+            self._timer.count_step(1)
+            self._exchange_if_due(round, is_complete=True)
+            self._request = None
+        self._round = None
+        self._await_request()
+        self._begin_validation()
 
     def end_training(self) -> None:
         """Ends the whole run at the newest version, and leaves that version in the model."""
         if self.has_ended:
             return
-        judged = self.position if self.is_at_boundary else None
         self.hooks.close()
         self._end_validation(is_last=True)
         self._phase, self._target, self._round = _Phase.ENDED, 0, None
         while not self.is_over:
             self._await_request()
             if self._request is not None:
-                self._decline_round(judged)
+                self._requests.requests.decline_round(self._requests.requests.slot)
+                self._request = None
         is_complete = not (self._validations.has_missed or self._has_lost_variables)
         self._site.record_end(is_complete=is_complete)
         self._site.connection.send_phase("saving")
         self._site.turn.acquire()
-        watch_later_training(self._site.connection.send_findings)
+        Site.later_stage = LaterStage(self._model, self._site.connection.send_findings)
 
     # What ExitHandler and Kept need.
 
@@ -300,6 +341,9 @@ class Timeline:
         state: dict[str, Any] = {"unvalidated": self._unvalidated}
         if not self.boundaries.counts_batches:
             state["length"] = self.boundaries.steps, self.boundaries.epoch
+        if self._variables is not None:
+            state["variables"] = self._variables.state_dict()
+        state["accountants"] = [accountant.state_dict() for accountant in self._accountants]
         return state | {"batches_per_step": self.batches_per_step}
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
@@ -309,6 +353,17 @@ class Timeline:
             self.boundaries = self._stated.with_length(*state["length"])
         if state["batches_per_step"]:
             self.set_step_size(state["batches_per_step"])
+        if self._has_had_stretch:  # a round has not counted, and this process has lost nothing
+            return
+        for accountant, saved in zip(self._accountants, state.get("accountants", ()), strict=False):
+            accountant.history = saved["history"]
+        if self._variables is not None:
+            saved = state.get("variables")  # releases up to 0.9.0 have saved none
+            is_restored = saved and self._variables.restore(saved)
+            self._has_lost_variables = not is_restored and self._validations.passed > 0
+
+    def _has_stepped(self, round: _Round) -> bool:
+        return self.steps.count > round.first_count
 
     def _check_step(self) -> None:
         if self._round is None and not self.steps.is_dry:
@@ -359,15 +414,6 @@ class Timeline:
         if self.boundaries.find_next(validations.passed) <= start:
             validations.passed, validations.has_missed = start, True
             self._schedulers.record_missed_validation()
-        has_earlier_validation = self.boundaries.find_next(0) <= start
-        if not self._has_had_stretch and has_earlier_validation and not self._keeps_variables:
-            self._has_lost_variables = True
-            warn(
-                "variables_reset",
-                "a script has started in a later epoch, so its own variables, such as its best "
-                "score and its patience, begin afresh on that machine. To restore them after a "
-                'restart, name them: weir.prepare(..., keep=["best_loss", "patience"])',
-            )
         self._phase, self._target, self._has_had_stretch = _Phase.TRAINING, start, True
 
     def _continue_stretch(self) -> None:
@@ -389,7 +435,7 @@ class Timeline:
 
     def _begin_round(self) -> _Round:
         assert self._request is not None
-        self._schedulers.check_between_epochs(has_lost_variables=self._has_lost_variables)
+        self._schedulers.check_between_epochs()
         module = self._requests.module
         module.follow(module.index.model)
         self.validated_weights.end_validation()
@@ -401,7 +447,7 @@ class Timeline:
         self._rate_factor.begin_round(self._request.message.get("rate_factor", 1.0))
         self._statistics.begin_round()
         self._timer.begin_round()
-        return _Round(request, planned, early)
+        return _Round(request, planned, early, self.steps.count)
 
     def _load_version(self, work: Request | None = None) -> int:
         """Returns the number of the early steps that it has added to the version of a round."""
@@ -424,7 +470,8 @@ class Timeline:
         self._requests.held_weights.record_step(self._schedulers.optimizers[-1])
         self._skipped_steps.record_overflow(self.steps.overflow)
         self._observe_averages(steps=1)
-        if not self._averages and round.sent_after is None:  # later, weir's own copies move too
+        is_watched = not self._averages and _count_machines() > 1
+        if is_watched and round.sent_after is None:  # later, weir's own copies move too
             self._unnamed_averages.observe()
         if self._exchange_if_due(round, is_complete=placement.end_step()):
             self._request = self._round = None
@@ -447,7 +494,13 @@ class Timeline:
         """Returns whether the round's remaining steps follow."""
         placement, batches = self._placement, self._batches
         self._skipped_steps.read_overflows()
-        self._unnamed_averages.end_round()
+        if self._unnamed_averages.end_round():
+            raise UnsupportedError(
+                "weir.prepare: the script keeps a moving average of its weights, which would "
+                "follow only this machine's steps, and so lag. In your own loop, name it: "
+                "weir.prepare(..., ema=the_average). If each machine is meant to have its own, as "
+                "for a target network, add weir.per_machine(the_average)"
+            )
         self.set_step_size(int(placement.unit))
         metrics = {
             "lr": float(self._schedulers.optimizers[0].param_groups[0].get("lr") or 0),
@@ -459,13 +512,20 @@ class Timeline:
         }
         if gradient_rms := self._requests.moments.measure():
             metrics["gradient_rms"] = gradient_rms
-        if checksum := batches.first_batches.take_checksum():
+        if checksum := batches.first_inputs.take_checksum():
             metrics["first_batches"] = checksum
         metrics, self._judged_rate = metrics | self._judged_rate, {}
         round.sent_after, self._unvalidated = round.count_steps(placement.unit), round.request.end
         span = round.request.end - round.request.position
         self._statistics.extrapolate_to_timeline(span / round.sent_after)
-        report = Report(*self.losses.summarize(), round.early + round.sent_after, metrics=metrics)
+        steps = round.early + round.sent_after
+        # Layers may start from the first batch, so the first version is one machine's model.
+        if round.request.version == 0 and self._site.client > 0:
+            self._requests.exchange.end_steps()
+            self._requests.held_weights.end_round(self._schedulers.optimizers)
+            self._load_version()
+            steps = 0
+        report = Report(*self.losses.summarize(), steps, metrics=metrics)
         continues = self._requests.send_update(round.request, report, continues=continues)
         self.losses = Losses()
         self._timer.skip_pause()
@@ -502,17 +562,9 @@ class Timeline:
         self._site.turn.release()
         self._site.connection.send_phase("training")
         if not is_last and self.position < self.boundaries.steps:
+            if self._variables is not None:
+                self._variables.record(self.position)
             self._requests.save_validation()  # an ending is not saved: a new process repeats it
         if self._request is not None and not self._request.is_round:
             self._requests.send_metrics(self._validations.metrics[self._request.version])
             self._request = None
-
-    def _decline_round(self, judged: int | None) -> None:
-        if self.position != judged:
-            warn(
-                "stopped_at_other_version",
-                "a script has stopped training with another model than the newest version, so the "
-                f"run ends at step {self.position}, with a model that this script has not judged",
-            )
-        self._requests.requests.decline_round(self._requests.requests.slot)
-        self._request = None

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import itertools
 import weakref
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
@@ -18,12 +19,14 @@ from weir._protocol.notices import UnsupportedError, warn
 from weir._torch.binding import Module
 from weir._torch.parallel import to_local
 from weir._torch.tracing import is_compiling, is_tracing
+from weir.machines import _is_declared
 
 _SAMPLE_SIZE = 256
 _WATCHED_EVALUATIONS = 3  # at version 0, a copy still equals the model
 _AVERAGE_WATCH_STEPS = 200  # an average may be updated only every few dozen steps
 _MAX_CANDIDATES = 8
 _MAX_AVERAGE_SHARE, _MIN_AVERAGE_COSINE = 0.6, 0.95
+_MIN_AVERAGE_MOVES = 2  # a tensor of a few values may move like that once by chance
 _METADATA_READS = ("__get__", "size", "dim", "numel", "__len__", "__hash__")
 
 
@@ -185,6 +188,7 @@ class UnnamedAverages:
         # For each step, samples of the weights and of the candidates, still on their devices.
         self._samples: list[tuple[torch.Tensor, dict[int, torch.Tensor]]] = []
         self._steps = 0
+        self._moves: Counter[int] = Counter()  # of each candidate
 
     @check
     def observe(self) -> None:
@@ -200,35 +204,33 @@ class UnnamedAverages:
         self._samples.append((_view_sample(probe).detach().clone(), samples))
 
     @check
-    def end_round(self) -> None:
-        """Judges the steps since the last call, before the model gets a version."""
+    def end_round(self) -> bool:
+        """Returns whether the steps so far show an average. It runs before the next version."""
         samples, self._samples = self._samples, []
         for (_, before), (weights, now) in itertools.pairwise(samples):
-            triples = ((before[i], now[i], weights) for i in before.keys() & now.keys())
-            if any(_moves_towards(*(t.cpu().double() for t in triple)) for triple in triples):
-                self._candidates = []
-                warn(
-                    "average_not_prepared",
-                    "the script keeps a moving average of its weights, which follows only this "
-                    "machine's steps, and so lags. In your own loop, name it: "
-                    "weir.prepare(..., ema=the_average)",
-                )
-                return
+            for i in before.keys() & now.keys():
+                triple = (t.cpu().double() for t in (before[i], now[i], weights))
+                self._moves[i] += _moves_towards(*triple)
+        return any(count >= _MIN_AVERAGE_MOVES for count in self._moves.values())
 
     def _find_candidates(self, probe: torch.Tensor, weights: torch.Tensor) -> list[Any]:
         states = (s for optimizer in self._optimizers for s in optimizer.state.values())
         held = {id(x) for state in states if isinstance(state, dict) for x in state.values()}
+        held |= {id(bound.tensor.grad) for bound in self._module.travelling}
+        trained = {b.tensor.data_ptr() for b in self._module.travelling if b.tensor.requires_grad}
         tensors = (x for x in gc.get_objects() if type(x) in (torch.Tensor, torch.nn.Parameter))
         alike = (t for t in tensors if t.layout == torch.strided and not (t.is_nested or t.is_meta))
         found = [
-            weakref.ref(t)
+            t
             for t in alike
             if t.shape == probe.shape
             and t.is_floating_point()
             and id(t) not in held
+            and t.data_ptr() not in trained
             and (_take_sample(t).detach() - weights).norm() < weights.norm()
         ]
-        return found[:_MAX_CANDIDATES]
+        declared = {t.data_ptr() for t in found if _is_declared(t)}  # `t.data` is another object
+        return [weakref.ref(t) for t in found if t.data_ptr() not in declared][:_MAX_CANDIDATES]
 
 
 def _moves_towards(before: torch.Tensor, now: torch.Tensor, weights: torch.Tensor) -> bool:

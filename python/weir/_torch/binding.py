@@ -88,7 +88,8 @@ class Module:
 
     def describe(self) -> dict[str, Any]:
         """Returns the fields of the `describe` message that concern the unsynchronised tensors."""
-        return self.start_use | ({"frozen": self.frozen.digest} if self.frozen.digest else {})
+        sample = self.frozen.sample
+        return self.start_use | ({"frozen_sample": sample} if sample else {})
 
     def slot(self, vector: NDArray[Any]) -> list[torch.Tensor]:
         """Returns the model's tensors as views of a vector in shared memory.

@@ -7,7 +7,6 @@ has gradients, or if the metrics depend on it.
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Mapping
 from typing import Any
 
@@ -16,7 +15,7 @@ import torch
 from weir._protocol.notices import UnsupportedError, warn
 from weir._torch.change_detection import Constants, is_in_state
 from weir._torch.fresh_evaluation import UnsavedState, explain_addition
-from weir._torch.parallel import to_local
+from weir._torch.frozen_sample import sample_frozen
 from weir._torch.roles import is_quantised
 from weir._torch.tensors import Bound, Index, Place
 
@@ -48,8 +47,8 @@ class FrozenTensors:
         """Whether a harmless change is lost, and so deserves a warning."""
         self.shared_parameters: list[Bound] = []
         """The frozen parameters that are no copies of trained ones."""
-        self.digest = ""
-        """Identifies the frozen parameters, which all clients should share; empty without any."""
+        self.sample: dict[str, list[float]] = {}
+        """Summarises the frozen parameters, which all clients must share."""
         self.personal: set[str] = set()
         """The names of changed or added tensors that the trainer keeps in `client.state`."""
 
@@ -65,7 +64,7 @@ class FrozenTensors:
         candidates = [b for b, p in places.items() if p.is_parameter or not p.is_saved]
         duplicates = self._constants.find_duplicates([b.own for b in self._trained])
         shared = [b for b, p in places.items() if p.is_parameter and b not in duplicates]
-        self.shared_parameters, self.digest = shared, _digest_samples(shared)
+        self.shared_parameters, self.sample = shared, sample_frozen(shared)
         spare = _MAX_SPECULATIVE_COPY_BYTES
         for bound in sorted(candidates, key=lambda b: b.own.nbytes):
             if bound in duplicates or getattr(places[bound].owner, "max_norm", None) is not None:
@@ -156,17 +155,6 @@ class FrozenTensors:
         if not self._warned:
             self._warned = True
             warn(kind, text)
-
-
-def _digest_samples(tensors: list[Bound]) -> str:
-    """Hashes the first values of tensors, which rank 0's shard has too, as bfloat16."""
-    digest = hashlib.sha256()
-    for bound in tensors:
-        values = to_local(bound.own)
-        if type(values) is torch.Tensor and values.is_floating_point() and not values.is_meta:
-            row = values[(0,) * (values.ndim - 1)] if values.numel() else values
-            digest.update(str(row.reshape(-1)[:16].to("cpu", torch.bfloat16).tolist()).encode())
-    return digest.hexdigest()[:16] if tensors else ""
 
 
 def _is_trained(tensor: torch.Tensor) -> bool:

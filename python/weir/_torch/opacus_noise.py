@@ -11,8 +11,6 @@ import sys
 
 import numpy as np
 
-from weir._protocol.notices import warn
-
 # The state of torch's Mersenne Twister: a header, then 624 words of 32 bits in 64 bits each.
 _HEADER_BYTES = 24
 _WORDS = 624
@@ -24,15 +22,14 @@ class NoiseGuard:
     Simulations keep their seeds: they have no privacy to protect, and must be reproducible.
     """
 
-    def __init__(self, kind: str, *, only_warns: bool = False) -> None:
+    def __init__(self, kind: str) -> None:
         """Creates the guard.
 
         Args:
             kind: The kind of run: `sim` or `cluster`.
-            only_warns: Whether a round whose noise may follow from its seed counts all the same.
 
         """
-        self._is_cluster, self._only_warns = kind == "cluster", only_warns
+        self._is_cluster = kind == "cluster"
         self._has_public_seed = False
 
     def begin_round(self) -> None:
@@ -45,14 +42,10 @@ class NoiseGuard:
         """Refuses the result of a round whose noise may have followed from its seed."""
         if not self._has_public_seed or "opacus" not in sys.modules:
             return
-        cause = (
+        raise RuntimeError(
             "opacus was imported during a round, so its privacy noise follows from the "
-            "config's seed"
+            "config's seed, and the update is not sent: import opacus at the top of the file"
         )
-        remedy = "import opacus at the top of the file"
-        if not self._only_warns:
-            raise RuntimeError(f"{cause}, and the update is not sent: {remedy}")
-        warn("noise_follows_seed", f"{cause}: {remedy}")
 
 
 def randomize_torch() -> None:

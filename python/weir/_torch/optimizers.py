@@ -13,14 +13,35 @@ from weir._torch.tracing import is_compiling
 
 
 def unwrap_optimizer(optimizer: Any) -> Any:
-    """Returns the optimiser that accelerate has wrapped, or the optimiser itself.
+    """Returns the optimiser that accelerate or Fabric has wrapped, or the optimiser itself.
 
     Args:
         optimizer: The torch optimiser.
 
     """
-    while type(optimizer).__module__ == "accelerate.optimizer":
+    while type(optimizer).__module__ == "accelerate.optimizer" or is_fabrics(optimizer):
         optimizer = optimizer.optimizer
+    return optimizer
+
+
+def is_fabrics(item: Any) -> bool:
+    """Returns whether a module or an optimiser is a wrapper of Lightning Fabric."""
+    names = ("_FabricOptimizer", "_FabricModule")
+    return any(base.__name__ in names for base in type(item).__mro__)
+
+
+def shares_groups(first: Any, second: Any) -> bool:
+    """Returns whether two optimisers are one, or one of them wraps the other."""
+    groups = [getattr(optimizer, "param_groups", None) or [] for optimizer in (first, second)]
+    return len(groups[0]) == len(groups[1]) > 0 and groups[0][0] is groups[1][0]
+
+
+def find_inner_optimizer(optimizer: Any) -> Any:
+    """Returns the optimiser that takes the steps of a wrapper such as SAM, or the given one."""
+    for value in vars(optimizer).values():
+        is_other = isinstance(value, torch.optim.Optimizer) and value is not optimizer
+        if is_other and shares_groups(value, optimizer):
+            return find_inner_optimizer(value)
     return optimizer
 
 
