@@ -87,7 +87,7 @@ func (s scriptTimeline[T]) makePlan(assigned []ledger.Assignment) *ScriptPlan {
 	}
 	if isKnown {
 		plan.Budget.Length = t.Steps
-		if r.Problem.Timeline.CountsBatches && semantics.Has(r.Ledger.Rules(), semantics.CountedScripts) {
+		if r.Problem.Timeline.CountsBatches {
 			plan.Budget.Epoch = t.Epoch
 		}
 	}

@@ -113,9 +113,7 @@ func (r *run[T]) captureCheckpoint() *checkpoint[T] {
 		Measured: r.clients.clientStatesAtEvaluation, Validated: r.clients.clientStatesAtEvaluation != nil,
 		Toward: map[uint64]selection.Direction[T]{}, bases: map[uint64][]T{},
 	}
-	if semantics.Has(r.replica.Ledger.Rules(), semantics.CountedScripts) {
-		c.Timeline = r.replica.Problem.Timeline
-	}
+	c.Timeline = r.replica.Problem.Timeline
 	for i, s := range r.clients.clientStates {
 		if s != nil {
 			c.States = append(c.States, uint32(i))

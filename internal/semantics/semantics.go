@@ -134,12 +134,6 @@ const (
 	SharedTestSets Behaviour = Release080
 )
 
-// The behaviours that release 0.9.0 introduced.
-const (
-	// CountedScripts sends a prepared script the steps of an epoch, so that it may begin at any number.
-	CountedScripts Behaviour = Release090
-)
-
 // The behaviours that release 0.10.0 introduces.
 const (
 	// LoggedPlans has the plans of a prepared script's rounds in the log. Without it, each node computes them.
