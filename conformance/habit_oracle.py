@@ -13,7 +13,7 @@ from conformance.habits import HabitCell
 Note = dict[str, Any]
 
 # Kinds of findings that a machine's absence may cause. A healthy run has none at all.
-ABSENCE_KINDS = ("scheduler_not_caught_up", "absent", "repeated_exits", "stopped_at_other")
+ABSENCE_KINDS = ("scheduler_not_caught_up", "absent", "repeated_exits")
 _MAX_LOSS_RATIO, _NOISE_LOSS = 1.5, 0.1
 
 

@@ -61,7 +61,8 @@ def test_every_step_reaches_the_model_once(tmp_path):
     assert float(record.state_dict("final")["weight"]) == taken
     with (tmp_path / "run/updates.csv").open() as file:
         reported = sum(int(row["steps"]) for row in csv.DictReader(file))
-    assert reported == 2 * (taken - 1)  # the first round takes two steps to measure one
+    # The first round takes two steps to measure one, and only the first machine's count.
+    assert reported == 2 * (taken - 1) - 1
 
 
 def make_adam(steps):
@@ -170,7 +171,7 @@ def test_a_process_that_starts_in_the_last_validation_continues_in_the_last_epoc
     schedulers = TimelineSchedulers(torch.optim.SGD(model.parameters(), 1), [])
     timeline = Timeline(site, model, schedulers, MagicMock())
     hooks.enter_context(timeline.hooks)
-    timeline.boundaries, timeline._keeps_variables = Boundaries(108, 36), True
+    timeline.boundaries, timeline._variables = Boundaries(108, 36), None
     timeline.load_state_dict({"unvalidated": 72, "batches_per_step": 0})
     # weir asks for the validation of the last version, which this machine has not trained.
     requests = timeline._requests = TimelineRequests.__new__(TimelineRequests)
