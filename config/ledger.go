@@ -30,6 +30,7 @@ func (c Config) Ledger() ledger.Config {
 		HasProbes:  c.Local.ShortenSlowRounds || c.Local.StepsBySpeed > 0 && c.Stop.Steps > 0,
 	}
 	l.WeighsSteps, l.FollowsScript = c.weighsSteps(), c.Problem.IsPrepared()
+	l.AwaitsAllScripts = c.Problem.IsDDP()
 	l.MeasuresGain = c.MeasuresGain() && l.FollowsScript
 	l.IsAsynchronous = c.Problem.IsAsynchronous()
 	l.MaxClients, l.GrowsConcurrency = c.Clients.Maximum, c.Clients.Maximum > 0 && c.Clients.Concurrency == 0

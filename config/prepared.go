@@ -3,6 +3,8 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"net"
+	"slices"
 
 	"weir/aggregate"
 	"weir/problem/none"
@@ -27,6 +29,15 @@ func (p Problem) findScript() program.Config {
 
 // IsPrepared reports whether the problem is a script that calls weir.prepare.
 func (p Problem) IsPrepared() bool { return p.findScript().Prepared }
+
+// IsDDP reports whether the problem is a script for torchrun. It counts as prepared.
+func (p Problem) IsDDP() bool { return p.findScript().IsDDP() }
+
+// FindLinkRate returns the bits a second of a simulated link's slower direction, or 0 if it has no limit.
+func (c *Config) FindLinkRate() float64 {
+	up, down := c.Clients.Link.Up, c.Clients.Link.Down
+	return float64(min(cmp.Or(up, down), cmp.Or(down, up)))
+}
 
 // IsAsynchronous reports whether the rounds of a prepared script close by the clock.
 func (p Problem) IsAsynchronous() bool {
@@ -65,7 +76,13 @@ func (c *Config) derivePreparedDefaults(d impliedDefaults) {
 	}
 	if c.Clients.Count > 1 { // as weir run writes it; one machine has nothing to gain, and nobody to wait for
 		d.addImpliedSettings(newCause(reason), "outer.kind=gain")
-		d.addImpliedSettings(newCause(reason), "problem.asynchronous=true")
+		if !c.Problem.IsDDP() {
+			d.addImpliedSettings(newCause(reason), "problem.asynchronous=true")
+		}
+	}
+	if c.Problem.IsDDP() { // a rank that takes fewer steps of a round makes up for them in the next
+		d.addImpliedSettings(newRoutineCause("problem.ddp is set"), "aggregate.weights=share")
+		d.addImpliedSettings(newRoutineCause("problem.ddp is set"), "local.overlap=auto")
 	}
 	for _, setting := range []string{
 		"clients.concurrency=0", fmt.Sprint("local.steps_by_speed=", PreparedRoundSteps), "outer.kind=pooled",
@@ -87,6 +104,7 @@ func (c *validator) checkPrepared() {
 		c.require(!c.Compress.Lossless() || !c.Compress.Down.IsLossless(), "compress.min_parameters",
 			"needs compress.kind or compress.down")
 	}
+	c.checkDDP()
 	if !script.Prepared {
 		c.require(script.StepFactor == 0, "problem.step_factor", "needs problem.prepared")
 		c.require(!script.Asynchronous, "problem.asynchronous", "needs problem.prepared: other programs choose a policy with aggregate.kind")
@@ -107,7 +125,7 @@ func (c *validator) checkPrepared() {
 	c.require(c.Aggregate.Separation <= 1, "aggregate.separation", "must be unset %s: all machines train", with)
 	c.require(c.Local.StepsBySpeed > 0, c.firstExplicitKey("local.steps", "local.epochs", "local.budget", "local.steps_by_speed"),
 		"must be unset %s, which chooses the length of rounds; local.steps_by_speed limits it", with)
-	c.require(c.Local.Overlap == 0 || c.Local.HasAutoOverlap() && script.Asynchronous, overlapKey,
+	c.require(c.Local.Overlap == 0 || c.Local.HasAutoOverlap() && (script.Asynchronous || script.IsDDP()), overlapKey,
 		"must be 0 %s, which needs the global model at the end of each epoch, or auto with problem.asynchronous", with)
 	c.require(!c.Local.Schedule.Changes(), "local.schedule.kind", "must be constant %s: the script has its own schedule", with)
 	for _, key := range c.changedLocalKeys() {
@@ -117,4 +135,26 @@ func (c *validator) checkPrepared() {
 	c.require(c.Evaluate.By == "clients", "evaluate.by", "must be clients %s: every script validates", with)
 	c.require(c.Evaluate.Every == Default().Evaluate.Every, "evaluate.every",
 		"must be unset %s: the script decides when it validates", with)
+}
+
+// checkDDP refuses the settings with which the ranks of a script for torchrun would wait for each other for ever.
+func (c *validator) checkDDP() {
+	script := c.Problem.findScript()
+	if !script.IsDDP() {
+		c.require(len(script.Ranks) == 0, "problem.ranks", "needs problem.ddp")
+		c.require(script.Master == "", "problem.master", "needs problem.ddp")
+		return
+	}
+	const with = "with problem.ddp, whose ranks all take every step"
+	c.require(script.Prepared, "problem.ddp", "needs problem.prepared")
+	c.require(!script.Asynchronous, "problem.asynchronous", "must be false %s", with)
+	c.require(script.StepFactor == 0, "problem.step_factor", "must be unset %s", with)
+	c.require(c.Clients.Dropout == 0, "clients.dropout", "must be 0 %s", with)
+	c.require(c.Clients.Capacity() == c.Clients.Count, "clients.maximum", "must be unset %s", with)
+	c.require(c.Clients.Minimum == 0 || c.Clients.Minimum == c.Clients.Count, "clients.minimum", "must be unset %s", with)
+	c.require(c.Problem.Start == "", "problem.start", "must be unset with problem.ddp: the script loads its own checkpoint")
+	c.require(len(script.Ranks) == 0 || len(script.Ranks) == c.Clients.Count && slices.Min(script.Ranks) > 0, "problem.ranks",
+		"must have a positive number for each of the %d machines", c.Clients.Count)
+	_, _, err := net.SplitHostPort(script.Master)
+	c.require(script.Master == "" || err == nil, "problem.master", "must be an address and a port, such as 10.0.0.1:%d", program.MasterPort)
 }

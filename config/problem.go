@@ -103,7 +103,7 @@ func (c Config) problemRun(on problem.Machine) problem.Run {
 		r.Schedule = c.Local.Schedule.Factor
 	}
 	c.Local.addRateChanges(&r)
-	r.StepBudget = uint64(c.Stop.Steps)
+	r.StepBudget, r.BitsPerSecond = uint64(c.Stop.Steps), c.FindLinkRate()
 	if budget, followsBudget := c.Local.Schedule.Rule.(schedule.Budget); followsBudget {
 		r.BudgetSchedule = budget.FactorAtShare
 	}
@@ -198,6 +198,9 @@ func Open[T problem.Float](ctx context.Context, c Config, on problem.Machine) (p
 
 // DescribeData returns the summary of a problem's data, for display.
 func (c *Config) DescribeData(d *problem.Description) string {
+	if c.Problem.IsDDP() {
+		return "the script divides its data among the ranks"
+	}
 	if d.Timeline != nil {
 		return "the script reads its data on every machine"
 	}

@@ -69,6 +69,8 @@ type Config struct {
 	WeighsSteps bool
 	// FollowsScript says that a script's timeline is the step budget: see PlanVersion.
 	FollowsScript bool
+	// AwaitsAllScripts says that the end of one client's script does not end the run, since the others may still write files.
+	AwaitsAllScripts bool
 	// MeasuresGain says that the server optimiser is outer.Gain. It needs FollowsScript.
 	MeasuresGain bool
 	// IsAsynchronous says that a script's rounds close by the clock: see ScriptWindow. It needs FollowsScript.

@@ -140,7 +140,8 @@ func (l *Ledger) Apply(c Command) *Decision {
 		l.admitUpdate(d, c)
 	case Leave:
 		l.disconnectClient(c)
-		if l.config.FollowsScript && strings.HasPrefix(c.Why, LeftExhausted) { // the script has judged the newest version
+		isJudged := l.config.FollowsScript && !l.config.AwaitsAllScripts // one script's judgement of the newest version holds for all
+		if isJudged && strings.HasPrefix(c.Why, LeftExhausted) {
 			l.stop(d, StoppedByScripts)
 			return d
 		}

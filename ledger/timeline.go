@@ -36,6 +36,15 @@ func (l *Ledger) recordAgreement(agreement float64) {
 // compute it again if an update is lost. It requires Config.MeasuresGain.
 func (l *Ledger) PlanRateFactor(factor float64) { l.budget.gain.rateFactor = factor }
 
+// ExpectJump prepares the next version for updates that move the weights far at the script's own wish, as to a checkpoint. The
+// version gets no momentum, and the guard forgets what was usual.
+func (l *Ledger) ExpectJump() {
+	l.guard = guard{maxGain: l.guard.maxGain}
+	if l.config.MeasuresGain {
+		l.PlanRateFactor(float64(len(l.clients)))
+	}
+}
+
 // PlannedRateFactor returns the factor of PlanRateFactor, or 1.
 func (l *Ledger) PlannedRateFactor() float64 {
 	if !l.config.MeasuresGain {

@@ -16,6 +16,8 @@ type BudgetPosition struct {
 	RateFactor float64 `json:",omitzero"`
 	// IsTainted tells a prepared script to drop its momentum and its early steps, since its last round was harmful.
 	IsTainted bool `json:",omitzero"`
+	// Clock is the lowest ClockMetric of the updates in the round's version, with problem.ddp.
+	Clock uint64 `json:",omitzero"`
 }
 
 // FindMiddle returns the share of a budget that is spent in the middle of the round. The part of

@@ -69,6 +69,8 @@ type Run struct {
 	ScheduledRate func(version uint64) float64
 	// StepBudget is stop.steps, or 0.
 	StepBudget uint64
+	// BitsPerSecond is the rate of a simulated client's link, or 0 if it has no limit.
+	BitsPerSecond float64
 	// BudgetSchedule returns the multiplier of Local.LR for a share of StepBudget. It is nil unless
 	// local.schedule follows the budget. LearningRate combines it with Schedule.
 	BudgetSchedule func(share float64) float64

@@ -23,6 +23,9 @@ type Timeline struct {
 	// HasFixedRate says that the script's optimiser has no learning rate that weir could raise safely.
 	HasFixedRate bool `json:"fixed_rate,omitzero"`
 
+	// DDP is set for a script with problem.ddp. Its length is unknown, so it has no Steps and no boundaries.
+	DDP *DDP `json:"ddp,omitzero"`
+
 	Samples uint64 `json:"samples"` // of the data set, which every client must have
 	Split   string `json:"split"`   // identifies the samples, if the data set is a subset of another
 }
@@ -48,7 +51,7 @@ const (
 
 // Check returns an error if the timeline is invalid. t may be nil.
 func (t *Timeline) Check() error {
-	if t == nil {
+	if t == nil || t.DDP != nil && t.Steps == 0 && !t.CountsBatches && t.InEpoch == 0 {
 		return nil
 	}
 	if t.Steps == 0 || slices.Max(append([]uint64{t.Steps, t.Epoch, t.InEpoch, t.First}, t.Intervals...)) > maxTimelineSteps {

@@ -174,6 +174,7 @@ type Summary struct {
 	OverlappedSteps uint64                 `json:"overlapped_steps,omitzero"` // steps that were taken during transfers, in a run that plans its rounds
 	EpochSteps      uint64                 `json:"epoch_steps,omitzero"`      // of a prepared script that has epochs
 	Gain            *GainEstimate          `json:"gain,omitempty"`            // nil without outer.kind gain
+	DDP             *DDP                   `json:"ddp,omitempty"`             // nil without problem.ddp
 	Bytes           ByteCounts             `json:"bytes"`
 	Staleness       StalenessSummary       `json:"staleness"`
 	Bias            Bias                   `json:"bias"`

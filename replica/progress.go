@@ -66,6 +66,11 @@ func (d *progressDecision[T]) decideProgress() Progress {
 	case !l.Started():
 		return Progress{Wait: d.findStartWait()}
 	}
+	if d.run.config.Problem.IsDDP() {
+		if why := (ddpTimeline[T]{d.run}).findFailure(d.facts.Held); why != "" {
+			return newStop(why)
+		}
+	}
 	if w := cmp.Or(d.findRestartWait(), d.findWorkerWait()); w != nil || l.Sealed() {
 		return Progress{Wait: w}
 	}

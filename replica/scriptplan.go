@@ -23,6 +23,8 @@ type ScriptPlan struct {
 	Budget problem.BudgetPosition // without Pace, which follows from each round's steps
 	Window ledger.ScriptWindow    `json:",omitzero"`
 	Rounds []PlannedRound         // in the order of their assignment
+	// OuterRateFactor replaces Budget.RateFactor for outer.Gain, with problem.ddp.
+	OuterRateFactor float64 `json:",omitzero"`
 
 	// What the planner expects of the run. Only the status and the summary read it.
 	Forecast timeline.Forecast `json:",omitzero"`

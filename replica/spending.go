@@ -30,7 +30,7 @@ func (r *Run[T]) Spending() Spending {
 			budget = t.Steps
 		}
 	}
-	if budget == 0 {
+	if budget == 0 && !r.config.Problem.IsDDP() {
 		return Spending{}
 	}
 	script := scriptTimeline[T]{r}

@@ -47,6 +47,7 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		s.Clocks = append(s.Clocks, record.NewClock(c))
 	}
 	j.Machines.addToSummary(&s)
+	ddpTimeline[T]{r}.addToSummary(&s)
 	if outlook := (scriptTimeline[T]{r}).findOutlook(); outlook != nil {
 		s.EpochSteps = outlook.EpochSteps
 	}
@@ -83,7 +84,9 @@ func (r *Run[T]) Summary(e End) record.Summary {
 		s.Error = fmt.Sprintf("diverged by version %d: %s", s.Versions, s.Divergence)
 	}
 	s.AddFindings(j.ListFindings(r.Problem)...)
-	s.AddFindings(finalCheck{&r.config, l, j, r.Problem, &s}.listFindings()...)
+	if s.DDP == nil || s.DDP.IsLocal { // otherwise the model is a placeholder
+		s.AddFindings(finalCheck{&r.config, l, j, r.Problem, &s}.listFindings()...)
+	}
 	if len(x) <= 1000 {
 		for _, v := range x {
 			s.Theta = append(s.Theta, float64(v))

@@ -17,7 +17,7 @@ type scriptTimeline[T vec.Float] struct{ run *Run[T] }
 // findTimeline returns the script's timeline in steps, and whether that is known yet.
 func (s scriptTimeline[T]) findTimeline() (t problem.Timeline, isKnown bool) {
 	stated, batches := s.run.Problem.Timeline, s.run.Journal.Timeline.BatchesPerStep
-	return stated.InSteps(batches), batches > 0 || !stated.CountsBatches
+	return stated.InSteps(batches), stated.DDP == nil && (batches > 0 || !stated.CountsBatches)
 }
 
 // isAtBoundary reports whether the scripts validate the newest version.
@@ -38,6 +38,9 @@ func (s scriptTimeline[T]) recordRound(c *ledger.Command, report *protocol.Repor
 		round.AssumedStep = max(1, r.Fleet.StepTime(c.Client))
 	}
 	r.Journal.Timeline.RecordRound(round)
+	if r.config.Problem.IsDDP() {
+		ddpTimeline[T](s).recordRound(c.Client, report.Metrics)
+	}
 	if other, isFound := r.Journal.Timeline.RecordFirstBatches(c.Client, report.Metrics); isFound {
 		r.Journal.raiseFinding(finding.New(finding.SameBatches, finding.Evidence{"first": other, "second": c.Client}))
 	}
@@ -77,6 +80,9 @@ func (s scriptTimeline[T]) makePlan(assigned []ledger.Assignment) *ScriptPlan {
 		MeasuresGain: r.config.MeasuresGain(), RaisesRate: r.config.RaisesRate() && !t.HasFixedRate, Agreement: r.Ledger.Agreement(),
 		Overlaps: r.config.Local.HasAutoOverlap() && r.Problem.CanOverlap && !planner.HasSwung,
 	}
+	if t.DDP != nil {
+		return ddpTimeline[T](s).makePlan(request, assigned)
+	}
 	for _, a := range assigned {
 		request.Clients = append(request.Clients, a.Client)
 	}
@@ -112,7 +118,9 @@ func (s scriptTimeline[T]) makePlan(assigned []ledger.Assignment) *ScriptPlan {
 func (s scriptTimeline[T]) applyPlan(plan *ScriptPlan, d *ledger.Decision) {
 	r, budget := s.run, plan.Budget
 	r.Journal.Timeline.Forecast, r.Journal.Timeline.Speed = plan.Forecast, plan.Speed
-	if r.config.RaisesRate() && budget.RateFactor != 0 {
+	if plan.OuterRateFactor != 0 && r.config.MeasuresGain() {
+		r.Ledger.PlanRateFactor(plan.OuterRateFactor)
+	} else if r.config.RaisesRate() && budget.RateFactor != 0 {
 		r.Ledger.PlanRateFactor(budget.RateFactor)
 	}
 	r.Ledger.PlanVersion(budget.Spent+budget.Span, budget.Length)

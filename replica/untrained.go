@@ -45,7 +45,7 @@ func (r *Run[T]) FindUntrainedFailure() string {
 	j, committed := r.Journal, r.Ledger.Counts().Committed
 	heard, needed := r.Ledger.WarmUp()
 	// An aggregation program may compute its model from the clients' metrics alone.
-	needsUpdates := r.Problem != nil && r.Problem.Dim > r.Problem.Means() && !r.config.Combines()
+	needsUpdates := r.Problem != nil && r.Problem.Dim > r.Problem.Means() && !r.config.Combines() && !r.Problem.Timeline.IsPlainDDP()
 	switch {
 	case heard < needed && j.Clipping.Ignored > 0:
 		return fmt.Sprintf("no update changed the model: aggregate.combine clip needs updates of %d clients first, and %d sent one; "+

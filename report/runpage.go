@@ -51,6 +51,10 @@ func (o pageOrder) listLeadingSentences() []string {
 		gain := "Its training was " + g.Describe() + ", and " + g.DescribeMoreMachines() + ". Only weir run --compare measures the time to the same loss."
 		delays = slices.Insert(delays, 0, gain)
 	}
+	if d := o.run.Summary.DDP; d != nil {
+		delays = slices.Insert(delays, 0, "Averaging: "+d.DescribeAveraging()+".",
+			"The script's own collectives took "+d.DescribeCollectives(o.run.Summary.Steps)+".")
+	}
 	if o.hasFewMachines {
 		return slices.Concat(result[:1], delays, result[1:])
 	}

@@ -11,6 +11,7 @@ import (
 	"weir/fleet"
 	"weir/internal/prefetch"
 	"weir/ledger"
+	"weir/problem"
 	"weir/protocol"
 	"weir/selection"
 	"weir/vec"
@@ -114,6 +115,9 @@ func (r *plainRounds[T]) sendModel(f *flight[T]) {
 	f.Base, f.Direction = model.Hold(model.Newest()), *r.modelDirection
 	model.Release(last)
 	f.Round.Version = f.Base.Number
+	if r.config.Problem.IsDDP() { // its ranks may wait for each other within a round
+		r.pool.submit(f)
+	}
 	if r.links.network != nil {
 		r.awaitSharedDownload(f)
 		return
@@ -174,6 +178,10 @@ func (r *plainRounds[T]) finishTransfer() {
 // startTraining schedules the training of a round whose base arrives at the given time.
 func (r *plainRounds[T]) startTraining(f *flight[T], baseArrivalTime int64) {
 	f.startTime = baseArrivalTime
+	if r.config.Problem.IsDDP() {
+		r.timeline.events.push(event{r.timeline.now, eventWorkReported, f.client})
+		return
+	}
 	if end, trained := r.counters.TrainingEnds[f.client]; trained { // the round counts as if it had no pause for the model
 		if plan, isPlanned := r.replica.Journal.Plans.Find(f.client, f.seq); isPlanned {
 			f.overlappedTime = r.fleet.OverlappedSteps(f.client, f.seq, plan.EarlySteps, f.startTime-end)
@@ -207,13 +215,27 @@ func (r *plainRounds[T]) scheduleReportedEnd(f *flight[T]) error {
 	if _, isVoid := client.IsVoid(f.err); !isVoid && errors.Is(f.err, context.Canceled) {
 		return context.Canceled
 	}
-	f.finishTime = f.startTime + r.fleet.ComputeReportedSteps(f.client, f.seq, f.Round.Steps, f.report.Samples)
+	if r.config.Problem.IsDDP() {
+		r.timeReportedSteps(f)
+	} else {
+		f.finishTime = f.startTime + r.fleet.ComputeReportedSteps(f.client, f.seq, f.Round.Steps, f.report.Samples)
+	}
 	f.dropoutTime = max(r.timeline.now, min(f.dropoutTime, r.dropoutTime(f)))
 	if f.dropoutTime < f.finishTime && f.rollbackMemory != nil { // the client never encodes this update
 		f.feedbackMemory, f.rollbackMemory = f.rollbackMemory, nil
 	}
 	r.scheduleTraining(f)
 	return nil
+}
+
+// timeReportedSteps times the round of a script for torchrun, which ends it early to validate or save.
+func (r *plainRounds[T]) timeReportedSteps(f *flight[T]) {
+	steps := max(1, f.report.Steps)
+	if early, _ := f.report.Metrics.Get(problem.EarlyStepsMetric); early > 0 {
+		f.overlappedTime = r.fleet.OverlappedSteps(f.client, f.seq, min(int(early), steps), f.startTime-r.counters.TrainingEnds[f.client])
+		f.startTime -= f.overlappedTime
+	}
+	f.finishTime = max(r.timeline.now, f.startTime+r.fleet.ComputeSteps(f.client, f.seq, steps))
 }
 
 // dropoutTime returns the time at which the client drops out of this round, or aggregate.Never.
@@ -234,7 +256,7 @@ func (r *plainRounds[T]) scheduleTraining(f *flight[T]) {
 	if r.config.Local.Overlap != 0 {
 		r.counters.recordTrainingEnd(f.client, f.finishTime)
 	}
-	if r.replica.Problem.Dim > 0 && !r.fleet.FollowsReports() { // without a model, another core would gain nothing
+	if r.replica.Problem.Dim > 0 && !r.fleet.FollowsReports() && !r.config.Problem.IsDDP() { // without a model, another core would gain nothing
 		r.pool.submit(f)
 	}
 	kind := uint8(eventTrainingDone)

@@ -60,13 +60,17 @@ func (c *Config) resolveDevices() error {
 // launchers are the words by which a command is known to start several ranks.
 var launchers = []string{"torchrun", "torch.distributed.run", "torch.distributed.launch", "accelerate", "srun", "mpirun", "mpiexec"}
 
+// StartsRanks reports whether a command has such a launcher.
+func StartsRanks(command []string) bool {
+	return slices.ContainsFunc(command, func(word string) bool { return slices.Contains(launchers, filepath.Base(word)) })
+}
+
 // DivideDevices returns the value of CUDA_VISIBLE_DEVICES for each of a machine's jobs, and the number of
 // devices that none gets. Only a launcher gets several, since a plain script that saw them might
 // multiply its batch size, as Hugging Face's Trainer does.
 func DivideDevices(devices, command []string, jobs int) (shares []string, unused int) {
-	hasRanks := slices.ContainsFunc(command, func(word string) bool { return slices.Contains(launchers, filepath.Base(word)) })
 	n, each := len(devices), 1
-	if hasRanks {
+	if StartsRanks(command) {
 		each = max(1, n/jobs) // equal shares, since every job has the same command
 	}
 	for job := range jobs {

@@ -21,7 +21,7 @@ const loadingPollInterval = 50 * time.Millisecond
 // If none does, the others wait for this one until release is called. A pool starts its own further scripts later anyway.
 func (p *pool) takeLoadingTurn() (release func()) {
 	release = func() {}
-	if !p.run.IsPrepared || p.run.Kind != "cluster" || !p.isUndescribed() {
+	if !p.run.IsPrepared || p.run.IsDDP || p.run.Kind != "cluster" || !p.isUndescribed() {
 		return release
 	}
 	file, err := p.config.openSharedFile()

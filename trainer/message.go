@@ -165,6 +165,7 @@ type request struct {
 	Epoch      uint64  `json:"epoch,omitzero"`
 	RateFactor float64 `json:"rate_factor,omitzero"`
 	IsTainted  bool    `json:"tainted,omitzero"`
+	Clock      uint64  `json:"clock,omitzero"`
 
 	Overlap int  `json:"overlap,omitzero"` // see problem.Round
 	Change  *int `json:"change,omitempty"` // the slot of the round's model minus the last sent one; see slots.go

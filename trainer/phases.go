@@ -157,7 +157,7 @@ func (s *session) recordPhase(name phase.Name) {
 
 // recordEnd notes the end of a script's process. It is a crash unless the run is over for the script.
 func (s *session) recordEnd() {
-	if s.hasFinalModel.Load() || s.pool.shutdownReason() != nil {
+	if s.hasFinalModel.Load() || s.pool.run.IsDDP || s.pool.shutdownReason() != nil {
 		s.pool.phases.enter(s.number, phase.Absent, "")
 		return
 	}

@@ -39,6 +39,7 @@ type pool struct {
 	sessions            []*session   // one for each running process
 	isProcessSupervised []bool       // by process number: superviseProcess is running
 	failingStarts       map[int]bool // the processes that are being restarted for up to a minute
+	endedJobs           []int        // the processes of a script for torchrun that have come to their end
 	description         *problem.Description
 	medianRoundTime     time.Duration  // a running estimate; see updateMedianRoundTime
 	crashesByOp         map[string]int // by op: crashes before the first response to that op; -1 afterwards
@@ -175,6 +176,9 @@ func (p *pool) acquireSlot(ctx context.Context, r *request) (*session, int, erro
 		}
 		if p.fatalErr != nil {
 			return nil, 0, p.fatalErr
+		}
+		if needsOwnProcess && slices.Contains(p.endedJobs, r.Client) {
+			return nil, 0, problem.ErrClientFinished
 		}
 		if needsOwnProcess {
 			p.launchLocked(r.Client)
@@ -313,7 +317,7 @@ func (p *pool) callWithRetry(
 		}
 		// Programs handle requests in order, so only the oldest request counts as the crash's
 		// cause.
-		if s.slots[i].requestSeq != s.requestSeqAtExit {
+		if s.slots[i].requestSeq != s.requestSeqAtExit || p.run.IsDDP {
 			continue
 		}
 		failures++

@@ -122,7 +122,7 @@ func (s *session) readMessages() {
 	}
 	if programErr := new(Error); errors.As(err, &programErr) {
 		s.setKillReason(programErr)
-	} else if s.hasFinalModel.Load() && s.cmd != nil { // Finish limits the wait
+	} else if (s.hasFinalModel.Load() || s.pool.run.IsDDP) && s.cmd != nil { // Finish limits the wait; a job has other ranks
 		<-s.exited
 	} else if s.cmd != nil {
 		select {
@@ -297,6 +297,9 @@ const prepareAdvice = "weir run needs two lines: loader = weir.prepare(model, op
 func (s *session) startHelloTimer() *time.Timer {
 	if timeout := s.pool.config.Timeout; timeout > 0 {
 		return s.startWatchdog(max(helloTimeout, timeout), "has not sent hello for")
+	}
+	if s.pool.run.IsDDP { // it says hello after its first steps
+		return nil
 	}
 	if s.pool.run.IsPrepared { // without the call, the script would train to its end
 		after := 3 * minSlowRoundTime

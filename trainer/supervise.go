@@ -29,6 +29,10 @@ func (p *pool) superviseProcess(number int) {
 	for failures, hasTrained := 0, false; ; {
 		startedAt := time.Now()
 		s, exitErr := p.runProcess(number, previousStart)
+		if p.run.IsDDP {
+			p.endJob(number, s, exitErr)
+			return
+		}
 		if s != nil && s.hasFinalModel.Load() {
 			return
 		}
@@ -142,7 +146,11 @@ func (s *session) explainExit(exitDescription string) *Error {
 		case s.exitStatus != 0 && strings.Contains(output, "Signal 9 (SIGKILL) received by PID"): // in torchrun's report
 			e.What, s.killed = "had a rank that was killed (signal 9): out of memory?", true
 		case s.exitStatus != 0 && last != "":
-			e.What += ": " + last
+			if e.What += ": " + last; s.pool.run.IsPrepared {
+				e.What += adviseOnRanks(output)
+			}
+		case !s.helloReceived && !s.killed && s.pool.run.IsDDP:
+			e.What += ", but none of its Python processes has loaded weir with torch: keep PYTHONPATH, and leave out python -I, -E and -S"
 		case !s.helloReceived && !s.killed && s.pool.run.IsPrepared:
 			e.What += " without a call of weir.prepare. " + prepareAdvice
 		case !s.helloReceived && !s.killed:

@@ -55,6 +55,8 @@ type RunInfo struct {
 
 	// IsPrepared is problem.prepared.
 	IsPrepared bool `json:"prepared,omitempty"`
+	// IsDDP is set with problem.ddp.
+	IsDDP bool `json:"-"`
 	// IsAsynchronous is problem.asynchronous.
 	IsAsynchronous bool `json:"asynchronous,omitempty"`
 
@@ -141,7 +143,11 @@ func (p *pool) startProcesses(ctx context.Context) error {
 			all[i] = uint32(i)
 		}
 	}
-	p.launchLocked(int(all[0]))
+	for i, number := range all {
+		if i == 0 || p.run.IsDDP {
+			p.launchLocked(int(number))
+		}
+	}
 	err := p.waitUntilLocked(ctx, func() bool { return len(p.sessions) > 0 && p.sessions[0].ready })
 	if err != nil || p.config.Isolate && !p.description.Private {
 		return err
@@ -239,7 +245,7 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 	}
 	if p.run.IsPrepared {
 		m.Spent, m.Span, m.Length, m.Epoch = &r.Budget.Spent, r.Budget.Span, r.Budget.Length, r.Budget.Epoch
-		m.RateFactor, m.IsTainted = r.Budget.RateFactor, r.Budget.IsTainted
+		m.RateFactor, m.IsTainted, m.Clock = r.Budget.RateFactor, r.Budget.IsTainted, r.Budget.Clock
 	}
 	if p.run.LR != nil {
 		m.LR = p.run.LR(r)

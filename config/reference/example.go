@@ -39,6 +39,11 @@ func (k Key) buildExample(all []Key) string {
 				add("problem.command", "[python, train.py]")
 				add("problem.kind", "program")
 			}
+			if k.Name == "problem.ranks" {
+				add("problem.ddp", "auto")
+				add("problem.prepared", "true")
+				add("clients.count", "1")
+			}
 			if slices.Contains(set, [2]string{"local.schedule.kind", "budget"}) {
 				add("stop.steps", "1000")
 			}

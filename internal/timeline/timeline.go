@@ -58,6 +58,8 @@ type Client struct {
 
 	FirstBatches float64 // a checksum; 0 until it has reported one
 
+	Reported Reported `json:",omitzero"` // with problem.ddp
+
 	HasTrained   bool // since the last boundary, so that its script validates the next one
 	IsValidating bool // it has sent no update since the last boundary, which its script validates
 }

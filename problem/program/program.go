@@ -33,6 +33,10 @@ type Config struct {
 
 	Asynchronous bool `yaml:"asynchronous" before:"false" doc:"asynchronous rounds of a prepared script: a round closes by the clock, and the update of a machine that validates, restarts or stalls joins a later version; problem.prepared implies it for several clients"`
 
+	DDP    string `yaml:"ddp" before:"none" options:"none,auto,local,plain" doc:"script for torchrun, whose ranks weir starts: local replaces DDP's averaging between machines by local steps, plain keeps it, and auto decides in the first steps; weir run --ddp sets auto"`
+	Ranks  []int  `yaml:"ranks" doc:"number of ranks on each machine, with problem.ddp; empty gives each machine one"`
+	Master string `yaml:"master" doc:"address and port at which the ranks meet on the first machine, with problem.ddp; empty is on loopback"`
+
 	LoadedCodeOnly bool `yaml:"loaded_code_only" before:"false" doc:"code identity: sweeps and reports compare only the modules that the trainer has loaded, even if it starts other processes or searches a folder for modules"`
 
 	Processes   int           `yaml:"processes" range:"[0,4096]" doc:"number of parallel trainer processes; 0 is one per device, or one per core without devices"`
@@ -47,7 +51,7 @@ type Config struct {
 func init() {
 	problem.Kinds.Add(kind.Kind[problem.Config]{
 		Name: "program", Doc: "external trainer, written in any language",
-		Default: Config{Folder: ".", DType: "float32", Retries: 3},
+		Default: Config{Folder: ".", DType: "float32", DDP: "none", Retries: 3},
 		Uses:    slices.Concat(problem.StepKeys, []string{"local.overlap"}),
 	})
 }
@@ -110,7 +114,9 @@ func trainerEnv() []string {
 // configurePreparedScript makes all of a script's processes begin alike, so that they split and label their data alike.
 // On a cluster the scripts share all of their machine's cores, as the script alone has them.
 func configurePreparedScript(t *trainer.Config, c *Config, r *problem.Run) {
-	t.Env = append(t.Env, fmt.Sprint("WEIR_SHARED_SEED=", r.Seed))
+	if !c.IsDDP() { // torchrun sets no seed, and a script may rely on ranks that draw different batches
+		t.Env = append(t.Env, fmt.Sprint("WEIR_SHARED_SEED=", r.Seed))
+	}
 	if os.Getenv("PYTHONHASHSEED") == "" {
 		t.Env = append(t.Env, "PYTHONHASHSEED=0")
 	}
@@ -148,6 +154,11 @@ func openTrainerPool[T vec.Float](ctx context.Context, c *Config, r *problem.Run
 	}
 	if c.Prepared {
 		configurePreparedScript(&trainerConfig, c, r)
+	}
+	if run.IsDDP = c.IsDDP(); run.IsDDP {
+		if err := configureJob(&trainerConfig, c, r); err != nil {
+			return nil, err
+		}
 	}
 	trainerConfig.Command = slices.Concat(r.Wrap, trainerConfig.Command)
 	if r.Devices != nil {
