@@ -10,28 +10,50 @@ PRIVATE_FIELDS = ("_optimizer_step_pre_hooks", "_optimizer_step_post_hooks")
 """The attributes of an optimiser that are not public."""
 
 
-def can_raise_rate(optimizer: Any) -> bool:
-    """Returns whether an optimiser's step is bounded by a multiple of its `lr`, as Adam's is.
+def is_adaptive(optimizer: Any) -> bool:
+    """Returns whether an optimiser normalises the gradient. Those have `betas` or `eps`."""
+    return all("betas" in group or "eps" in group for group in optimizer.param_groups)
 
-    A step that grows with the gradient, as SGD's does, explodes beyond some rate. Optimisers that
-    normalise the gradient have `betas` or `eps`, and some of them adapt their rate themselves.
-    """
+
+def has_plain_rate(optimizer: Any) -> bool:
+    """Returns whether an optimiser has an `lr`, and does not adapt that itself."""
     return all(
-        ("betas" in group or "eps" in group)
-        and group.get("lr") is not None
+        group.get("lr") is not None
         and not (group.get("relative_step") or "d0" in group)  # as in Adafactor and Prodigy
         for group in optimizer.param_groups
     )
 
 
+def can_raise_rate(optimizer: Any) -> bool:
+    """Returns whether an optimiser's step is bounded by a multiple of its `lr`, as Adam's is.
+
+    A step that grows with the gradient, as SGD's does, explodes beyond some rate.
+    """
+    return is_adaptive(optimizer) and has_plain_rate(optimizer)
+
+
+def wrap_closure(args: tuple[Any, ...], named: dict[str, Any], wrap: Callable[[Any], Any]) -> Any:
+    """Returns the arguments of a step with its closure wrapped, or None if it has none."""
+    if callable(named.get("closure")):
+        return args, named | {"closure": wrap(named["closure"])}
+    if len(args) > 1 and callable(args[1]):  # the first is the optimiser
+        return (args[0], wrap(args[1]), *args[2:]), named
+    return None
+
+
 class RateFactor:
     """Multiplies the rates after the script's hooks and its closure, and restores them first."""
 
-    def __init__(self, optimizers: Sequence[Any], hooks: ExitStack) -> None:
+    def __init__(
+        self,
+        optimizers: Sequence[Any],
+        hooks: ExitStack,
+        is_scaled: Callable[[Any], bool] = can_raise_rate,
+    ) -> None:
         self.value = 1.0
         self._raised: list[tuple[dict[str, Any], Any, Any]] = []  # each group, with both rates
         self._hooks: list[tuple[Any, int, int]] = []
-        for optimizer in filter(can_raise_rate, optimizers):
+        for optimizer in filter(is_scaled, optimizers):
             before = hooks.enter_context(optimizer.register_step_pre_hook(self._before_step))
             after = hooks.enter_context(optimizer.register_step_post_hook(self._restore_rates))
             self._hooks.append((optimizer, before.id, after.id))
@@ -47,11 +69,7 @@ class RateFactor:
         if self.value == 1:
             return None
         self._raise_rates(optimizer)
-        if callable(named.get("closure")):
-            return args, named | {"closure": self._hide_from(named["closure"], optimizer)}
-        if len(args) > 1 and callable(args[1]):  # the first is the optimiser
-            return (args[0], self._hide_from(args[1], optimizer), *args[2:]), named
-        return None
+        return wrap_closure(args, named, lambda closure: self._hide_from(closure, optimizer))
 
     def _hide_from(self, closure: Callable[[], Any], optimizer: Any) -> Callable[[], Any]:
         def run_closure() -> Any:  # Lightning runs the whole training step here

@@ -83,6 +83,8 @@ class ExitStatus:
         while self._outermost.f_back is not None:
             self._outermost = self._outermost.f_back
         self._has_exited_cleanly = False
+        self.has_failed = False
+        """Whether `sys.exit` has got a failure status."""
         self.is_signalled = False
         """Whether a signal handler has called `sys.exit`."""
         self.cause: BaseException | None = None
@@ -91,6 +93,7 @@ class ExitStatus:
 
         def exit_script(status: Any = None) -> NoReturn:
             self._has_exited_cleanly = status in (None, 0)
+            self.has_failed = not self._has_exited_cleanly
             self.cause = None if self._has_exited_cleanly else sys.exc_info()[1]
             self.is_signalled = _is_handling_signal()
             original(status)

@@ -147,7 +147,7 @@ class Module:
         """
         for bound, difference, view in zip(self.travelling, change, slot, strict=True):
             if self._roles[bound] == "param":
-                start_addition(bound.tensor.detach(), difference)
+                start_addition(bound.tensor.data, difference)
             else:
                 self._write(bound, view)
         self._await_copies()
@@ -366,7 +366,7 @@ class Module:
             bound.reset()
         else:
             bound.own = bound.tensor.data
-        start_copy(bound.tensor.detach(), values)
+        start_copy(bound.tensor.data, values)  # unseen by a backward pass that is pending
 
     def _replace(self, bound: Bound, places: list[Place]) -> None:
         """Binds a name to the tensor that the model has under it now."""

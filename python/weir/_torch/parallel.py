@@ -44,7 +44,7 @@ def to_local(tensor: torch.Tensor) -> torch.Tensor:
         tensor: The tensor.
 
     """
-    return tensor.detach().to_local() if is_sharded(tensor) else tensor.detach()
+    return tensor.detach().to_local() if is_sharded(tensor) else tensor.data
 
 
 def find_parts(tensor: Any) -> dict[int, Part]:

@@ -1,0 +1,1 @@
+"""Local steps under an unchanged script for torchrun: docs/ddp.md."""
