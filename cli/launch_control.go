@@ -280,6 +280,9 @@ func (c *launchFetchCmd) reportOutcome(
 		return errors.Join(outcome, err)
 	}
 	loaded, err := record.Open(out)
+	if l.IsDDP && (outcome != nil || err != nil || checkRunResult(loaded.Summary) != nil) {
+		return explainFailedJob(l, out, loaded, cmp.Or(outcome, err))
+	}
 	if err != nil {
 		return errors.Join(outcome, err)
 	}
@@ -291,6 +294,8 @@ func (c *launchFetchCmd) reportOutcome(
 		if stop, err := config.StopOf(loaded.Config); err == nil && stop.Steps > 0 {
 			fmt.Fprintf(term.Err, "  %-19s %d of %d\n", "steps", loaded.Summary.Steps, stop.Steps)
 		}
+		printDDP(term.Err, &loaded.Summary)
+		removePlaceholder(loaded)
 		printThroughput(term.Err, loaded)
 		printIncidents(term.Err, loaded)
 		if l.HasClientPerSlot() {
@@ -316,7 +321,7 @@ func checkLaunchResult(l *launch.Launch, s record.Summary) error {
 
 // printDeliveredFiles says where the results of a prepared script are.
 func printDeliveredFiles(out io.Writer, l *record.Loaded) {
-	if l.Summary.StoppedBy == ending.Scripts {
+	if l.Summary.StoppedBy == ending.Scripts && l.Summary.DDP == nil {
 		fmt.Fprintf(out, "  %-19s the script has stopped its training early, after step %d\n", "end", l.Summary.Steps)
 	}
 	if runfolder.PathExists(launch.FindScriptLog(l.Dir), "") {
@@ -330,7 +335,9 @@ func printDeliveredFiles(out io.Writer, l *record.Loaded) {
 	if best := l.Summary.BestModel; best != nil && runfolder.PathExists(l.Dir, best.File) {
 		fmt.Fprintf(out, "  %-19s %s, of %s\n", "best model", filepath.Join(l.Dir, best.File), report.NameVersion(l, best.Version))
 	}
-	fmt.Fprintln(out, "next: "+suggestLoading(l.Dir))
+	if l.Summary.DDP == nil { // the result of a script for torchrun is its own checkpoint
+		fmt.Fprintln(out, "next: "+suggestLoading(l.Dir))
+	}
 }
 
 // chooseLogScope returns the part of the logs whose errors still matter when a run has ended with outcome.

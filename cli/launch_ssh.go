@@ -157,6 +157,7 @@ func (c *launchSSHCmd) writeLaunch(term console.Terminal, machines []launch.Mach
 		return err
 	}
 	if cfg.Problem.IsPrepared() && launch.CountSlots(machines) == cfg.Clients.Count {
+		s.IsDDP = cfg.Problem.IsDDP()
 		s.MaxClients, plan.Workers = cfg.Clients.Capacity(), plan.AssignSlots(machines, plan.ListWorkerNames(len(machines)))
 	} else {
 		settleSlots(term, cfg, s)

@@ -45,6 +45,9 @@ type launchStepCmd struct {
 	Listen      stepListenCmd      `cmd:""`
 	Connect     stepConnectCmd     `cmd:""`
 	Copies      stepCopiesCmd      `cmd:""`
+	Ranks       stepRanksCmd       `cmd:""`
+	GiveFiles   stepGiveFilesCmd   `cmd:""`
+	TakeFiles   stepTakeFilesCmd   `cmd:""`
 }
 
 type stepCopiesCmd struct {

@@ -177,7 +177,7 @@ func adviseAfterDivergence(results string, s record.Summary) string {
 func adviseAfterFailedLaunch(l *launch.Launch) string {
 	results := l.ReadResults().Dir
 	switch s, _, err := record.ReadSummary(results); {
-	case results == "" || err != nil || s.StoppedBy != ending.Error:
+	case l.IsDDP || results == "" || err != nil || s.StoppedBy != ending.Error:
 	case l.Format > 1:
 		return "correct the program, and continue the run with " + l.FormatCommand("update")
 	case s.Versions > 0:

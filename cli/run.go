@@ -20,18 +20,20 @@ type runCmd struct {
 	Hosts     []string  `xor:"where" placeholder:"A,B" help:"The machines, as ssh destinations or aliases."`
 	Hostfile  string    `xor:"where" placeholder:"F" help:"A file with the machines, as for MPI or DeepSpeed. slots=N runs the script on N GPUs of a machine."`
 	Simulate  []float64 `xor:"where" placeholder:"1,1,2" help:"Simulate machines with these times for a step, as multiples of this machine's."`
+	DDP       bool      `name:"ddp" help:"The script is one for torchrun, and runs unchanged, with a rank for each GPU or slot."`
 	Bandwidth string    `placeholder:"RATE" help:"The bandwidth of each simulated machine, such as 100Mbit (default: unlimited)."`
-	Compare   bool      `help:"Also run the script alone on the fastest machine, and compare times and metrics."`
+	Compare   bool      `help:"Also run the script alone on the fastest machine, or with --ddp with its own averaging, and compare the results."`
 	Out       string    `placeholder:"DIR" help:"Folder for the results (default: runs/SCRIPT-N, with the next free N)."`
 	Set       []string  `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key, such as problem.step_factor=1.4. May be repeated."`
 	Copy      []string  `sep:"none" placeholder:"PATH" help:"Also send this file or folder, such as data or .env, whatever its size and although git ignores it. The machines keep it for the next run. May be repeated."`
-	GPUs      int       `name:"gpus" placeholder:"N" help:"GPUs that a machine's slots share (default: one for each slot)."`
+	GPUs      int       `name:"gpus" placeholder:"N" help:"GPUs that a machine's slots share (default: one for each slot). With --ddp, the ranks of each machine."`
 	Port      int       `placeholder:"N" help:"The first of four ports in a row for each node (default: 7001, 4222, 6222 and 8080, or free ones from 24000 on)."`
 	shellFlags
 }
 
 func (runCmd) Help() string {
-	return `The script needs two lines, and still runs alone:
+	return `With --ddp, a script for torchrun needs no change: every rank takes every step, and on slow links weir replaces DDP's averaging
+between the machines by local steps. Any other script needs two lines, and still runs alone:
 
   loader = weir.prepare(model, optimizer, loader, scheduler)
   for epoch in loader.epochs(args.epochs):
@@ -44,6 +46,7 @@ weir launch pause it or add a machine.
 
 Examples:
 
+  weir run --ddp --hosts gpu1,gpu2,gpu3,gpu4 -- python train.py
   weir run --hosts gpu1,gpu2,gpu3,gpu4 --setup '. ~/venv/bin/activate' -- python train.py --lr 3e-4
   weir run --simulate 1,1,2,4 --bandwidth 100Mbit --compare -- python train.py`
 }
@@ -65,6 +68,9 @@ func (c *runCmd) Run(ctx context.Context, term console.Terminal) error {
 		return console.Usagef("--bandwidth is for --simulate: real links are measured")
 	case isSimulated && hasMachineFlags:
 		return console.Usagef("--copy, --setup, --env, --secret, --gpus and --port are for real machines: a simulation uses this shell")
+	}
+	if err := c.checkDDP(); err != nil {
+		return err
 	}
 	if entries, _ := os.ReadDir(c.Out); len(entries) > 0 { // a missing folder has none
 		return console.Usagef("--out %s: is not empty: choose another", c.Out)
@@ -99,6 +105,8 @@ type runSections struct {
 	clients      map[string]any // that section, without count
 	isCompressed bool
 	devices      []string
+	ranks        []int  // with --ddp; empty for one on each machine
+	master       string // with --ddp; empty on this machine
 
 	minCompressedParameters int // 0 if the model is known
 }
@@ -115,8 +123,11 @@ func (c *runCmd) writeConfig(dir string, s runSections) (string, error) {
 		script["devices"] = s.devices
 		script["threads"] = 1 // as without devices
 	}
+	if c.DDP {
+		script["ddp"], script["ranks"], script["master"] = "auto", s.ranks, s.master
+	}
 	sections := map[string]any{"name": c.nameScript(), "problem": script, "clients": s.clients}
-	if s.count > 1 { // one machine ends with the weights of the script alone; shared-data.yaml explains these methods
+	if s.count > 1 && !c.DDP { // one machine ends with the weights of the script alone; shared-data.yaml explains these methods
 		sections["aggregate"] = map[string]any{"kind": "fedavg", "memory": "none", "weights": "steps"}
 		sections["outer"], script["asynchronous"] = map[string]any{"kind": "gain"}, true
 	}

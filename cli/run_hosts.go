@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -21,6 +23,7 @@ import (
 	"weir/config"
 	"weir/internal/finding"
 	"weir/internal/words"
+	"weir/problem/program"
 	"weir/record"
 )
 
@@ -53,8 +56,11 @@ func (r hostedRun) run(ctx context.Context) error {
 		return err
 	}
 	wait := l.FormatCommand("wait")
-	fmt.Fprintf(r.term.Err, "%s is started. From another terminal, in this folder:\n  pause          %s\n  resume         %s && %s\n"+
-		"  add a machine  %s --add HOST\n", l.Name, l.FormatCommand("pause"), l.FormatCommand("start"), wait, l.FormatCommand("scale"))
+	fmt.Fprintf(r.term.Err, "%s is started. From another terminal, in this folder:\n  pause          %s\n  resume         %s && %s\n",
+		l.Name, l.FormatCommand("pause"), l.FormatCommand("start"), wait)
+	if !r.DDP {
+		fmt.Fprintf(r.term.Err, "  add a machine  %s --add HOST\n", l.FormatCommand("scale"))
+	}
 	err = (&launchWaitCmd{launchFetchCmd: launchFetchCmd{arg, out}, commandStart: began}).Run(ctx, r.term)
 	if err != nil && r.Compare {
 		fmt.Fprintln(r.term.Err, "weir: --compare needs a run that finishes within this command, so it is left out")
@@ -115,6 +121,15 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 	}
 	count := launch.CountSlots(machines)
 	sections := runSections{count: count, clients: map[string]any{"maximum": count + maxAddedMachines, "concurrency": 0}}
+	if r.DDP { // a machine is one client, and its ranks see all of its GPUs
+		count, ssh.GPUs = len(machines), 0
+		sections = runSections{count: count, clients: map[string]any{}}
+		for i := range machines {
+			sections.ranks, machines[i].Slots = append(sections.ranks, cmp.Or(r.GPUs, machines[i].Slots)), 0
+		}
+	}
+	givenRanks := sections.ranks
+	sections.ranks = nil
 	var notes bytes.Buffer                              // they describe the config, which the measurement may change
 	defer func() { _, _ = notes.WriteTo(r.term.Err) }() // as all that goes to the terminal
 	write := func() (err error) {
@@ -131,7 +146,10 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 	if advice := r.adviseOnTokens(); advice != "" {
 		fmt.Fprintln(r.term.Err, "weir: "+advice)
 	}
-	if ssh.Port, err = r.prepareLaunch(ctx, dir); err == nil && ssh.Port != r.Port {
+	if ssh.Port, err = r.prepareLaunch(ctx, dir); err == nil && r.DDP {
+		sections.ranks, sections.master, err = r.placeRanks(ctx, dir, givenRanks, ssh.Port)
+	}
+	if err == nil && (ssh.Port != r.Port || r.DDP) {
 		err = write()
 	}
 	if err == nil && count > 1 && !r.setsCompression() {
@@ -168,6 +186,33 @@ func (r hostedRun) prepareLaunch(ctx context.Context, dir string) (firstPort int
 		return l.RecordCopies(ctx, r.term.Err)
 	})
 	return firstPort, err
+}
+
+// masterPortOffset takes the port of a job's master beyond the rows of ports that other launches try.
+const masterPortOffset = 100
+
+// placeRanks returns problem.ranks and problem.master. A machine for which the user has given no number has a rank for each GPU.
+func (r hostedRun) placeRanks(ctx context.Context, dir string, given []int, firstPort int) (ranks []int, master string, err error) {
+	err = launchArg{dir}.withScriptBackend(r.term, func(l *launch.Launch, b launch.ScriptBackend) error {
+		gpus, err := b.CountGPUs(ctx)
+		if err != nil {
+			return err
+		}
+		var places []string
+		for i, m := range l.Machines {
+			ranks = append(ranks, cmp.Or(given[i], gpus[m.Destination], 1))
+			places = append(places, fmt.Sprintf("%d on %s", ranks[i], m.Destination))
+		}
+		port := program.MasterPort
+		if firstPort != 0 {
+			port = firstPort + masterPortOffset
+		}
+		master = net.JoinHostPort(l.Machines[0].Address, strconv.Itoa(port))
+		fmt.Fprintf(r.term.Err, "ranks: %s\nweir: torch does not encrypt its own traffic. The ranks meet at %s, and listen only on the "+
+			"network that leads there\n", words.ShortList(places), master)
+		return nil
+	})
+	return ranks, master, err
 }
 
 // chooseCompression measures the links, and adds compression to sections unless the user's settings exclude it.

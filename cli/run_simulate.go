@@ -43,6 +43,9 @@ func (r simulatedRun) run(ctx context.Context) error {
 	if slices.ContainsFunc(r.Simulate, func(t float64) bool { return !(t >= 0.001 && t <= 1000) }) {
 		return console.Usagef("--simulate: each time must be between 0.001 and 1000, as in 1,1,2,4")
 	}
+	if r.DDP {
+		return simulatedDDP{r}.run(ctx)
+	}
 	sections := r.describeMachines(r.Simulate, time.Second)
 	_, given, err := r.loadConfig(r.scratch, sections)
 	if err != nil { // before the measurement, which takes a while
@@ -69,18 +72,24 @@ func (r simulatedRun) run(ctx context.Context) error {
 			return err
 		}
 	}
+	out, err := r.simulate(ctx, sections)
+	if err != nil {
+		return err
+	}
+	return r.printComparison(out, step, baseline, listWritten())
+}
+
+// simulate runs the simulation itself, and returns its folder.
+func (r simulatedRun) simulate(ctx context.Context, sections runSections) (out string, err error) {
 	path, cfg, err := r.loadConfig(r.scratch, sections)
-	out := r.Out
+	out = r.Out
 	if err == nil && out == "" {
 		out, err = runfolder.NextRunFolder(runfolder.DefaultParent, cfg.Name)
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
-	if err := (&simCmd{Config: path, Set: r.Set, Out: out, showsOneScript: true}).Run(ctx, r.term); err != nil {
-		return err
-	}
-	return r.printComparison(out, step, baseline, listWritten())
+	return out, (&simCmd{Config: path, Set: r.Set, Out: out, showsOneScript: true}).Run(ctx, r.term)
 }
 
 // describeMachines returns the sections for machines whose steps take the given multiples of a time.
@@ -106,8 +115,8 @@ func (r simulatedRun) chargeRoundCost(ctx context.Context, sections runSections,
 		return err
 	}
 	links := "the links have no limit (set one with --bandwidth)"
-	if rate := min(cmp.Or(cfg.Clients.Link.Up, cfg.Clients.Link.Down), cmp.Or(cfg.Clients.Link.Down, cfg.Clients.Link.Up)); rate > 0 {
-		links = fmt.Sprintf("the links carry %s Mbit/s", console.FormatNumber(float64(rate)/1e6))
+	if rate := cfg.FindLinkRate(); rate > 0 {
+		links = fmt.Sprintf("the links carry %s Mbit/s", console.FormatNumber(rate/1e6))
 	}
 	if slices.ContainsFunc(r.Set, func(set string) bool { return strings.Contains(set, "latency") }) {
 		fmt.Fprintf(r.term.Err, "a round costs twice clients.link.latency, and %s\n", links)
@@ -132,13 +141,12 @@ func (r simulatedRun) chargeRoundCost(ctx context.Context, sections runSections,
 
 // chooseCompression reports whether compression saves time on the links of cfg.
 func (r simulatedRun) chooseCompression(cfg config.Config, step time.Duration, model *problem.Description) bool {
-	up, down := float64(cfg.Clients.Link.Up)/8, float64(cfg.Clients.Link.Down)/8
 	roundSteps := math.Sqrt(float64(model.Timeline.Steps) / float64(len(r.Simulate))) // see docs/one-script.md#how-it-works
-	if cfg.RaisesRate() && !model.Timeline.HasFixedRate {
+	if cfg.RaisesRate() && !model.Timeline.HasFixedRate || r.DDP {
 		roundSteps = timeline.MinRoundSteps
 	}
 	round := time.Duration(roundSteps * slices.Min(r.Simulate) * float64(step))
-	choice := compressionChoice{min(cmp.Or(up, down), cmp.Or(down, up)), model.Dim, round}
+	choice := compressionChoice{cfg.FindLinkRate() / 8, model.Dim, round}
 	if len(r.Simulate) == 1 || r.setsCompression() || !choice.savesTime() {
 		return false
 	}

@@ -88,6 +88,7 @@ func (c *simCmd) Run(ctx context.Context, term console.Terminal) error {
 	if loaded == nil {
 		return err
 	}
+	removePlaceholder(loaded)
 	var scriptErr error
 	var script delivery.Script
 	if err == nil && j.Config.Problem.IsPrepared() {

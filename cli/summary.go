@@ -136,6 +136,9 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 		span += " of " + clock
 	}
 	fmt.Fprintf(out, "%s: %s in %s, %s\n", s.Name, words.Count(int(s.Versions), "version"), span, s.DescribeStop())
+	if printDDP(out, &s); s.DDP != nil && !s.DDP.IsLocal { // weir has carried nothing
+		return nil
+	}
 	if err := printSites(out, &s); err != nil {
 		return err
 	}
@@ -203,10 +206,13 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 	if _, isGame := j.Config.Problem.Config.(waterfill.Config); isGame {
 		shows = "the residual beside the certified rate, water levels, who disturbs whom, and who computed when"
 	}
+	if s.DDP != nil {
+		shows = "the bytes, and who computed and waited when"
+	}
 	if j.Config.Privacy.Enabled() {
 		shows = "the privacy guarantee, staleness, who took part, and who computed when"
 	}
-	if report.HasBias(l) {
+	if report.HasBias(l) && s.DDP == nil {
 		fmt.Fprintf(out, "  %-19s %s (0: clients are weighted by their data; 1: not at all)\n", "bias", console.FormatNumber(s.Bias.TotalVariation))
 		if b := s.Bias.OfWeights; b != nil {
 			fmt.Fprintf(out, "  %-19s that counts unequal local steps; the weights alone give %s\n", "", console.FormatNumber(*b))
@@ -218,7 +224,7 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 		fmt.Fprintf(out, "%s %s\n", s.Name, fact)
 	}
 	// A diverged, failed or interrupted run prints its own next step. A run of sites cannot be repeated here.
-	if s.StoppedBy != ending.Diverged && s.StoppedBy != ending.Interrupt && s.StoppedBy != ending.Error && len(s.Sites) == 0 {
+	if s.StoppedBy != ending.Diverged && s.StoppedBy != ending.Interrupt && s.StoppedBy != ending.Error && len(s.Sites) == 0 && s.DDP == nil {
 		fmt.Fprintln(out, "next: "+cmp.Or(next, suggestFlowerNextCommand(j), suggestNextCommand(j)))
 	}
 	return nil

@@ -50,12 +50,7 @@ func Compare(l *record.Loaded, baseline, run Outcome) []string {
 	_ = table.Flush() // a strings.Builder does not fail
 	lines := strings.Split("\n"+text.String(), "\n")
 	if metric.name == "" && baseline.log != "" {
-		for _, o := range []Outcome{baseline, run} {
-			lines = append(lines, "last lines, "+o.Name+":")
-			for _, line := range readLastLines(o.log, shownLines) {
-				lines = append(lines, "  "+line)
-			}
-		}
+		lines = append(lines, quoteLastLines(baseline, run)...)
 	}
 	if reason := ending.Reason(l.Summary.StoppedBy); reason.IsFinal() && !reason.IsComplete() && !reason.HasFailed() {
 		return append(lines, "The run was stopped before the script's end, so this does not show whether the machines pay.")
@@ -201,4 +196,21 @@ func (m metric) describeResult(initialLoss float64, baseline, run Outcome) (resu
 		return fmt.Sprintf("its best %s is %.1f%% better", m.name, -100*loss), true
 	}
 	return fmt.Sprintf("its best %s is %.1f%% worse", m.name, 100*loss), loss <= maxMetricLoss
+}
+
+func quoteLastLines(outcomes ...Outcome) (lines []string) {
+	for _, o := range outcomes {
+		lines = append(lines, "last lines, "+o.Name+":")
+		for _, line := range readLastLines(o.log, shownLines) {
+			lines = append(lines, "  "+line)
+		}
+	}
+	return lines
+}
+
+// CompareWithDDP returns the lines that compare the local steps of a script for torchrun with DDP's averaging.
+func CompareWithDDP(baseline, run Outcome) []string {
+	times := fmt.Sprintf("the training takes %s with DDP's averaging, and %s with local steps",
+		console.FormatSeconds(baseline.TrainingSeconds), console.FormatSeconds(run.TrainingSeconds))
+	return slices.Concat([]string{"", times}, quoteLastLines(baseline, run), listFileDifferences(baseline.Written, run.Written))
 }

@@ -174,6 +174,8 @@ func (p *Progress) PrintChoices(choices []kind.ResolvedSetting) {
 // PrintMethods prints the run's policy and its other methods, unless progress is off.
 func (p *Progress) PrintMethods(cfg config.Config) {
 	switch {
+	case p.ShowsScript && cfg.RaisesRate() && cfg.Problem.IsDDP():
+		p.PrintLine("chosen: in long rounds of local steps, a lower learning rate with more momentum (--set outer.raise_rate=false keeps the rate)")
 	case p.ShowsScript && cfg.RaisesRate():
 		p.PrintLine("chosen: the learning rate raised within each step, by up to the measured gain, except SGD's " +
 			"(--set outer.raise_rate=false keeps it)")

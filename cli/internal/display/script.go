@@ -23,6 +23,9 @@ const barWidth = 12
 
 // formatPosition returns a bar, the epoch and the step.
 func formatPosition(step, steps uint64, outlook *replica.Outlook, isValidating bool) string {
+	if steps == 0 && step > 0 { // weir does not know the length of a script for torchrun
+		return fmt.Sprint("step ", step)
+	}
 	filled := int(barWidth * min(step, steps) / max(1, steps))
 	text := fmt.Sprintf("[%s%s] %d%%", strings.Repeat("#", filled), strings.Repeat("-", barWidth-filled), 100*step/max(1, steps))
 	if outlook != nil && outlook.EpochSteps > 0 {
@@ -119,6 +122,9 @@ func findStep(s *web.Status) uint64 {
 	var done, planned int
 	for _, script := range s.Scripts {
 		done, planned = done+script.Done, planned+script.Planned
+	}
+	if s.StepBudget == 0 && len(s.Scripts) > 0 && s.Scripts[0].Planned > 0 { // the ranks of a script for torchrun keep in step
+		return s.Steps + uint64(max(0, s.Scripts[0].Done))
 	}
 	if s.Outlook == nil || s.Outlook.RoundEnd <= s.Steps || planned <= 0 || done < 0 {
 		return s.Steps

@@ -76,6 +76,8 @@ type Spec struct {
 	MaxClients int `json:",omitzero"`
 	// IsFromRun marks a launch of weir run, from release 0.9.0 on. Its machines get weir's Python package.
 	IsFromRun bool `json:",omitzero"`
+	// IsDDP marks the launch of a script for torchrun.
+	IsDDP bool `json:",omitzero"`
 	// Copies are the paths of --copy, relative to Source.
 	Copies []string `json:",omitempty"`
 }

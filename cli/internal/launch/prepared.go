@@ -61,7 +61,9 @@ type ScriptBackend interface {
 	CheckPorts(ctx context.Context) (firstPort int, err error)
 	// MeasureLinks returns the bytes a second that the first machine can send to each other at once, or 0 if they are one machine.
 	MeasureLinks(ctx context.Context) (float64, error)
-	// RemoveUnstarted removes what those three have left on the machines of a launch that has not been started.
+	// CountGPUs returns the number of GPUs that a script sees on each machine.
+	CountGPUs(ctx context.Context) (map[string]int, error)
+	// RemoveUnstarted removes what those have left on the machines of a launch that has not been started.
 	RemoveUnstarted(ctx context.Context) error
 	// RunAlone runs a script without weir, on a worker's machine and in a fresh copy of the project. It returns the
 	// script's result file, and the sizes of the files that it has written.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -36,7 +37,7 @@ var ownNamePatterns = map[string]*regexp.Regexp{
 	grandparentSuffix: regexp.MustCompile(`^(project|state|keys|alone|\.copies|nohup\.out|` +
 		`(weir|site-packages|cluster\.yaml|keys\.tar)(\.new)?|` +
 		`(node|worker)-\d+\.(pid|run|log|stopping))$`),
-	parentSuffix: regexp.MustCompile(`^(files|\.index\.json|\.unpacked|\.incoming)$`),
+	parentSuffix: regexp.MustCompile(`^(files|\.(index|shared)\.json|\.unpacked|\.incoming)$`),
 }
 
 // ReadScripts returns the scripts in a machine's folder of a launch. Machines that share their home have one for all.
@@ -113,6 +114,9 @@ func WriteScriptFiles(w io.Writer, launchDir, worker string, clients []int) erro
 		return err
 	}
 	trees, index := listWrittenTrees(launchDir, worker, clients), readIndex(filepath.Join(launchDir, ProjectFolder))
+	if index != nil && worker != (Plan{}).NameWorker(0) { // on a shared file system, the first has that list too
+		maps.Copy(index, readSharedIndex(filepath.Join(launchDir, ProjectFolder)))
+	}
 	files, links := map[string]string{}, newLinkList()
 	for _, t := range trees {
 		err = errors.Join(err, t.visitWritten(index, func(name string, info fs.FileInfo) (err error) {

@@ -60,6 +60,22 @@ func GatherOutput(dir string, s delivery.Script) error {
 	return s.Write(dir)
 }
 
+// GatherJobOutput is GatherOutput for a script for torchrun, whose ranks all must have ended well. It joins the working folders of
+// the machines, as a shared file system would. Of files with one name the first machine's counts, and the others stay where they are.
+func GatherJobOutput(dir string, scripts []delivery.Script, machines int) error {
+	slices.SortFunc(scripts, func(a, b delivery.Script) int { return a.Client - b.Client })
+	if len(scripts) < machines || slices.ContainsFunc(scripts, func(s delivery.Script) bool { return !s.HasEndedWell() }) {
+		return errors.Join(os.MkdirAll(dir, 0o777), delivery.Script{}.Write(dir))
+	}
+	err := GatherOutput(dir, scripts[0])
+	for _, s := range scripts[1:] {
+		from, to := filepath.Join(dir, savedFilesFolder, s.Worker), filepath.Join(dir, OutputFolder)
+		err = errors.Join(err, mergeFolder(from, to, func(name string) bool { return name == trainersFolder }),
+			mergeFolder(from+parentSuffix, to+parentSuffix, nil), mergeFolder(from+grandparentSuffix, to+grandparentSuffix, nil))
+	}
+	return err
+}
+
 // mergeFolder moves the entries of a folder into another, except those that stay, which may be nil. So does an entry whose name is taken.
 func mergeFolder(from, to string, stays func(name string) bool) error {
 	if info, missing := os.Lstat(from); missing != nil || !info.IsDir() {

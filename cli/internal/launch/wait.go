@@ -252,6 +252,9 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, sty
 		}
 		switch notes.PrintNew(s.Notes...); {
 		case s.Stage == Failed:
+			if l.IsDDP { // the other ranks would wait for half an hour; the failure names a machine that does not answer
+				_ = l.WithLock(ctx, term, func() error { return b.Pause(ctx) })
+			}
 			return &Failure{Why: MaskLines(s.Why)}
 		case s.Stage == Finished:
 			return nil

@@ -149,6 +149,9 @@ func Resume(dir string, sets Steering) (*Run, error) {
 	if err != nil {
 		return nil, err
 	}
+	if cfg.Problem.IsDDP() {
+		return nil, console.Usagef("--resume %s: a script for torchrun resumes from its own checkpoint: repeat weir run", dir)
+	}
 	if record.OnCluster(dir) {
 		return nil, console.Usagef("--resume %s: this is the run of a cluster: weir up --resume %s", dir, dir)
 	}

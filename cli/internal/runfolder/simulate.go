@@ -184,6 +184,9 @@ func (j *Run) checkpointPath() string { return filepath.Join(j.Dir, CheckpointFi
 
 // ResumeHint returns a hint on how to continue an unfinished simulation.
 func (j *Run) ResumeHint(saved bool) string {
+	if j.Config.Problem.IsDDP() {
+		return "repeat weir run, so that the script resumes from its own checkpoint"
+	}
 	if saved {
 		return "go on with: weir sim --resume " + display.ShellQuote(j.Dir) + j.DataFlag
 	}

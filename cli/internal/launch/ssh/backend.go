@@ -43,6 +43,7 @@ type backend struct {
 	term             console.Terminal
 	lingering, stuck stopwatch
 	saving, offline  stopwatch
+	lost             stopwatch
 }
 
 // maxOfflineTime is how long weir run waits while no machine answers, as on a laptop without its network.
@@ -60,7 +61,9 @@ func (l layout) listHostProcesses() (all []Process) {
 		all = append(all, Process{nodeRole, id, l.locateNode(id).Destination, slices.Clip(flags)})
 	}
 	flags = append(flags, "--send-errors") // all machines of a launch have one owner
-	if l.DrainSeconds > 0 {
+	if l.IsDDP {                           // its script resumes from its own files, so the open round is of no use
+		flags = append(flags, "--drain=0s")
+	} else if l.DrainSeconds > 0 {
 		flags = append(flags, fmt.Sprintf("--drain=%ds", l.DrainSeconds))
 	}
 	for i, m := range slices.Concat(l.Machines, l.AddedMachines) {
@@ -176,6 +179,12 @@ func (s *backend) Start(ctx context.Context) error {
 	}
 	h, isNew := s.newHosts(s.layout), !s.HasSubmission()
 	in := h.inspectProcesses(ctx, h.Processes)
+	if s.IsDDP && !isNew {
+		var err error
+		if in, err = s.renewJob(ctx, h, in); err != nil {
+			return err
+		}
+	}
 	processes := in.selectProcesses(isAnswering)
 	if in.findOutcome() != "" {
 		return s.RefuseFinished()
@@ -241,6 +250,9 @@ func (s *backend) Pause(ctx context.Context) error {
 	if len(in.selectProcesses(isAnswering)) == 0 {
 		return errors.New("no machine answers, so nothing is paused")
 	}
+	if s.IsDDP {
+		return h.stopJob(ctx, in)
+	}
 	alive := in.selectProcesses(isAlive)
 	if err := h.stopProcesses(ctx, alive, io.Discard); err != nil {
 		return err
@@ -272,6 +284,11 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 		state.Notes = append(in.listSilentMachines(), s.describeEndingScripts(in)...)
 	}
 	resume := "\ncontinue with " + s.FormatCommand("start")
+	if s.IsDDP {
+		if why := s.findJobFailure(in, state); why != "" {
+			return launch.State{Stage: launch.Failed, Why: why}, nil
+		}
+	}
 	hasEnded, isIdle := in.findOutcome() != "", len(in.selectProcesses(isAlive)) == 0
 	isEnding := in.findInPhases(phaseSaving, phaseFinished) != nil
 	isStuck := !hasEnded && !isEnding && (in.countAlive(workerRole) == 0 || in.countAlive(nodeRole) <= len(s.Plan.Nodes)/2)
@@ -299,6 +316,9 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 		state.Stage, state.Why = launch.Failed, "the run lacks a worker or a majority of its nodes"+resume
 		fallthrough
 	default:
+		if s.IsDDP { // no machine can return to its job
+			break
+		}
 		if in.findInPhases(phaseUnreachable) != nil {
 			state.Notes = append(state.Notes, fmt.Sprintf("when a machine is back: %s; if it is lost: %s --remove MACHINE --force",
 				s.FormatCommand("start"), s.FormatCommand("scale")))
@@ -450,6 +470,10 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 
 // planMachines returns a copy of the launch with other workers. A machine that returns gets its old worker.
 func (s *backend) planMachines(r launch.Resize) (*launch.Launch, []launch.Move, error) {
+	if s.IsDDP {
+		return nil, nil, console.Usagef("a job for DDP keeps its machines: get its checkpoints with %s, and give them to a new run with --copy",
+			s.FormatCommand("fetch"))
+	}
 	if s.HasOwnData {
 		return nil, nil, console.Usagef("with clients.own_data, a client cannot leave the machine of its data")
 	}

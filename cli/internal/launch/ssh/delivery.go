@@ -45,7 +45,11 @@ func (f scriptFetch) fetchAll(ctx context.Context, stage launch.Stage) error {
 		return missing
 	}
 	err := errors.Join(launch.MakeLinks(f.dir), f.fetchPhases(ctx))
-	if best := delivery.Choose(arrived); err == nil && (hasResult || best.IsWhole()) {
+	if f.IsDDP {
+		if err == nil && hasResult {
+			err = launch.GatherJobOutput(f.dir, arrived, len(f.listWorkers()))
+		}
+	} else if best := delivery.Choose(arrived); err == nil && (hasResult || best.IsWhole()) {
 		if err = os.MkdirAll(f.dir, 0o777); err == nil {
 			err = launch.GatherOutput(f.dir, best)
 		}
@@ -143,7 +147,7 @@ func (f scriptFetch) fetchFiles(ctx context.Context, scripts []delivery.Script) 
 	}
 	var tried []string
 	for _, s := range scripts {
-		if !s.IsWhole() || slices.Contains(tried, s.Worker) {
+		if !s.IsWhole() || slices.Contains(tried, s.Worker) || f.IsDDP { // each rank of a job may have files of its own
 			continue
 		}
 		fetchErr := f.fetchWorkerFiles(ctx, Process{ID: s.Worker, Machine: s.Machine}, fmt.Sprint(" --client=", s.Client))
