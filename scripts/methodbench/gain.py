@@ -55,6 +55,16 @@ TASKS = {
 }
 
 
+def make_tasks(names: set[str], data: str, out: Path) -> None:
+    """Writes the tasks that the folder lacks."""
+    out.mkdir(parents=True, exist_ok=True)
+    torch.set_num_threads(1)
+    for name in names:
+        if not (path := out / f"{name}.pt").exists():
+            torch.manual_seed(0)
+            torch.save(TASKS[name](data), path)
+
+
 class Bench:
     """Starts scripts through the fork server of the conformance suite, and keeps their results."""
 
@@ -73,7 +83,8 @@ class Bench:
 
     def run_alone(self, name: str, share: float, machines: float, seed: int) -> list[float]:
         """Returns the script's test loss."""
-        return self._run(f"{name} {seed} {share} {machines}", [], name, seed, share, machines)
+        key = f"{name} {seed} {share} {machines}"
+        return self.run_script(key, [], "gain_script", name, seed, share, machines)
 
     def run_with_weir(
         self, name: str, fleet: str, method: str, cost: float, seed: int
@@ -86,12 +97,15 @@ class Bench:
         command += [f"--simulate={','.join(map(str, FLEETS[fleet]))}"]
         command += [*(f"--set={setting}" for setting in settings), "--"]
         key = " ".join(map(str, (name, seed, fleet, method, cost, *self._settings)))
-        return self._run(key, command, name, seed, 1, 1)
+        return self.run_script(key, command, "gain_script", name, seed, 1, 1)
 
-    def _run(self, key: str, prefix: list[str], name: str, *numbers: float) -> list[float]:
+    def run_script(
+        self, key: str, prefix: list[str], module: str, name: str, *numbers: float
+    ) -> list[float]:
+        """Returns the script's losses, and after a run of weir its share of the script's time."""
         if not (kept := self._out / f"{key}.json").exists():
             launch = [sys.executable, "-IS", str(HERE.parents[1] / "conformance/launch.py")]
-            script = [f"{self._scratch}/fork", "gain_script", str(self._out), name]
+            script = [f"{self._scratch}/fork", module, str(self._out), name]
             with tempfile.TemporaryDirectory(dir=self._scratch) as parent:
                 (folder := Path(parent, "script")).mkdir()
                 command = [*prefix, *launch, *script, *map(str, numbers), "loss"]
@@ -99,7 +113,7 @@ class Bench:
                     command, cwd=folder, env=self._environment, capture_output=True
                 )
                 assert ended.returncode == 0, ended.stderr.decode()
-                result = [float((folder / "loss").read_text())]
+                result = np.ravel(json.loads((folder / "loss").read_text())).tolist()
                 if prefix:
                     summary = json.loads((folder / "run/summary.json").read_text())
                     result.append(summary["virtual_seconds"] / summary["steps"] / STEP_SECONDS)
@@ -155,12 +169,7 @@ def main() -> None:
     parser.add_argument("--set", action="append", default=[], help="a further setting of the runs")
     arguments = parser.parse_args()
     out, names = arguments.out.resolve(), arguments.scripts
-    out.mkdir(parents=True, exist_ok=True)
-    torch.set_num_threads(1)
-    for task in {SCRIPTS[name].task for name in names}:
-        if not (path := out / f"{task}.pt").exists():
-            torch.manual_seed(0)
-            torch.save(TASKS[task](arguments.data), path)
+    make_tasks({SCRIPTS[name].task for name in names}, arguments.data, out)
     print(f"| cost | machines | method | {' | '.join(names)} | geometric mean |")
     with tempfile.TemporaryDirectory() as scratch:
         bench, costs = Bench(out, scratch, arguments.set), map(float, arguments.costs.split(","))
