@@ -17,7 +17,8 @@ func TestOnlyComparableSamplesThatDifferAreRefused(t *testing.T) {
 		{fields{"label": {7, 9, 8}}, nil, "machine 2 differ from those of machine 0, at 2 of 3"},
 		{nil, fields{"words.weight": {1, 3}}, "differ between the processes, in words.weight"},
 	} {
-		if why := NewDataSample(2, c.data, c.frozen).Difference(reference); !strings.Contains(why, c.want) || (why == "") != (c.want == "") {
+		why := NewDataSample(2, c.data, c.frozen).Difference(reference)
+		if !strings.Contains(why, c.want) || (why == "") != (c.want == "") {
 			t.Errorf("%v and %v: the difference is %q, want %q", c.data, c.frozen, why, c.want)
 		}
 	}
