@@ -149,7 +149,8 @@ def _watch_uses(rank: Rank) -> None:
 
     _patch(torch.nn.Module, "train", train)
     _patch(torch.nn.Module, "state_dict", state_dict)
-    _patch(torch, "save", save)
+    _patch(torch.serialization, "save", save)
+    torch.save = torch.serialization.save  # pickle finds a function by that name
 
 
 def _watch_exit(rank: Rank, job: RankJob) -> None:

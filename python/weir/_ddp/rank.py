@@ -192,4 +192,11 @@ class Rank:
         assert self.local is not None
         if ddp not in self._averagings:
             self._averagings[ddp] = Averaging(ddp)
-        self._averagings[ddp].localise(ddp, self.local.machine.group, self.local.count_pass)
+        self._averagings[ddp].localise(ddp, self.local.machine.group, self._count_pass)
+
+    def _count_pass(self) -> None:
+        assert self.local is not None
+        if self._depth > 0:  # the script has caught an error of its optimiser, as for memory
+            self._depth = 0
+            self.local.interrupt_update()
+        self.local.count_pass()
