@@ -1,7 +1,8 @@
 """Fine-tunes all of MiniLM alone, with DDP over gloo, or with weir run, on four shaped links.
 
-    python scripts/methodbench/beside_ddp.py DATA FOLDER alone|ddp|weir [--mbit 100] [--steps N]
+    python scripts/methodbench/beside_ddp.py DATA FOLDER METHOD [--mbit 100] [--steps N]
 
+METHOD is alone, ddp, weir, or weir-ddp for weir run --ddp, which takes the steps of DDP.
 It prints the final model's losses, the time, and the bytes that the hosts have sent. DATA has the
 data set shakespeare. It needs torch and transformers, and for the hosts root and
 `tests/launch/hostlab install`. HOSTLAB may name the folder of their lab.
@@ -33,6 +34,7 @@ HOSTLAB = HERE.parents[1] / "tests/launch/hostlab"
 HOSTS = (1, 2, 3, 4)
 SCRIPT_STEPS, BATCH, STEP_SECONDS = 1200, 4, 0.5
 DEFAULT_STEPS = {"alone": SCRIPT_STEPS, "ddp": SCRIPT_STEPS // 3, "weir": SCRIPT_STEPS}
+DEFAULT_STEPS["weir-ddp"] = DEFAULT_STEPS["ddp"]
 TIMEOUT_SECONDS = 7200
 SETUP = "export " + " ".join(
     [
@@ -113,11 +115,10 @@ def train_with_ddp(hosts: Hosts) -> Weights:
     return weights
 
 
-def train_in_weir(hosts: Hosts, overrides: list[str]) -> Weights:
+def train_in_weir(hosts: Hosts, options: list[str]) -> Weights:
     flags = ["--hosts=" + ",".join(f"n{host}" for host in HOSTS), f"--setup={SETUP}", "--out=run"]
-    flags += [f"--set={text}" for text in overrides]
     began = time.monotonic()
-    hosts.run(binary(), "run", *flags, "--", sys.executable, "train.py")
+    hosts.run(binary(), "run", *flags, *options, "--", sys.executable, "train.py")
     print(f"{time.monotonic() - began:.0f} s for the whole command")
     print(hosts.describe_traffic(), flush=True)
     summary = weir.read("run").summary
@@ -168,8 +169,9 @@ def main() -> None:
     else:
         lab = Path(os.environ.get("HOSTLAB", project.parent / "lab"))
         with open_hosts(lab, args.mbit) as hosts:
-            is_ddp = args.method == "ddp"
-            weights = train_with_ddp(hosts) if is_ddp else train_in_weir(hosts, args.set)
+            is_ddp, options = args.method == "ddp", [f"--set={text}" for text in args.set]
+            options += ["--ddp"] * (args.method == "weir-ddp")
+            weights = train_with_ddp(hosts) if is_ddp else train_in_weir(hosts, options)
     losses = [measure_loss(weights, passages) for passages in (validation, test)]
     print("validation loss {:.3f}, test loss {:.3f}".format(*losses))
 
