@@ -103,7 +103,9 @@ func (r simulatedDDP) describeScript(ctx context.Context) (model *problem.Descri
 }
 
 // runPlain runs the script with DDP's averaging, in a folder of its own. listWritten is as for runAlone.
-func (r simulatedDDP) runPlain(ctx context.Context, sections runSections) (o alone.Outcome, listWritten func() map[string]int64, err error) {
+func (r simulatedDDP) runPlain(
+	ctx context.Context, sections runSections,
+) (o alone.Outcome, listWritten func() map[string]int64, err error) {
 	fmt.Fprintln(r.term.Err, "running the script with DDP's averaging")
 	command := *r.runCmd
 	command.Set = append(slices.Clip(command.Set), "problem.ddp=plain")

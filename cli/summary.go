@@ -224,7 +224,8 @@ func printSummary(term console.Terminal, j *runfolder.Run, l *record.Loaded, qui
 		fmt.Fprintf(out, "%s %s\n", s.Name, fact)
 	}
 	// A diverged, failed or interrupted run prints its own next step. A run of sites cannot be repeated here.
-	if s.StoppedBy != ending.Diverged && s.StoppedBy != ending.Interrupt && s.StoppedBy != ending.Error && len(s.Sites) == 0 && s.DDP == nil {
+	hasOwnStep := s.StoppedBy == ending.Diverged || s.StoppedBy == ending.Interrupt || s.StoppedBy == ending.Error
+	if !hasOwnStep && len(s.Sites) == 0 && s.DDP == nil {
 		fmt.Fprintln(out, "next: "+cmp.Or(next, suggestFlowerNextCommand(j), suggestNextCommand(j)))
 	}
 	return nil

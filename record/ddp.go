@@ -24,5 +24,6 @@ func (d *DDP) DescribeAveraging() string {
 
 // DescribeCollectives says what the script's own collective calls have cost in a run of so many steps.
 func (d *DDP) DescribeCollectives(steps uint64) string {
-	return fmt.Sprintf("%.1fs in %d calls, %.1f for each step", d.CollectiveSeconds, d.Collectives, float64(d.Collectives)/float64(max(1, steps)))
+	perStep := float64(d.Collectives) / float64(max(1, steps))
+	return fmt.Sprintf("%.1fs in %d calls, %.1f for each step", d.CollectiveSeconds, d.Collectives, perStep)
 }

@@ -256,7 +256,8 @@ func (r *plainRounds[T]) scheduleTraining(f *flight[T]) {
 	if r.config.Local.Overlap != 0 {
 		r.counters.recordTrainingEnd(f.client, f.finishTime)
 	}
-	if r.replica.Problem.Dim > 0 && !r.fleet.FollowsReports() && !r.config.Problem.IsDDP() { // without a model, another core would gain nothing
+	isSubmitted := r.fleet.FollowsReports() || r.config.Problem.IsDDP()
+	if r.replica.Problem.Dim > 0 && !isSubmitted { // without a model, another core would gain nothing
 		r.pool.submit(f)
 	}
 	kind := uint8(eventTrainingDone)

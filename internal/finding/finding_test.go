@@ -65,7 +65,8 @@ func TestSentences(t *testing.T) {
 func TestRendering(t *testing.T) {
 	own, _ := NewTrainerKind("odd_rate")
 	for want, f := range map[string]Finding{
-		"x never improved on the initial model's 0.5: check the data": New(NeverImproved, Evidence{"initial": 0.5, "advice": ""}).About("x"),
+		"x never improved on the initial model's 0.5: check the data": New(NeverImproved,
+			Evidence{"initial": 0.5, "advice": ""}).About("x"),
 		"x has risen to NaN from its best of 1 at version 2": New(LossRisen, Evidence{
 			"final": math.NaN(), "best": 1, "best_version": 2,
 		}).About("x"),

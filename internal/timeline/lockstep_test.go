@@ -37,7 +37,8 @@ func TestClockIsThatOfTheMachineThatLags(t *testing.T) {
 		p.RecordRound(Round{Client: uint32(client), AssumedStep: 1})
 		p.RecordPosition(uint32(client), problem.Metrics{{Name: problem.ClockMetric, Value: clock}})
 	}
-	if all, some, unknown := p.FindClock([]uint32{0, 1, 2}), p.FindClock([]uint32{0, 2}), p.FindClock([]uint32{0, 3}); all != 5 || some != 7 || unknown != 0 {
+	all, some, unknown := p.FindClock([]uint32{0, 1, 2}), p.FindClock([]uint32{0, 2}), p.FindClock([]uint32{0, 3})
+	if all != 5 || some != 7 || unknown != 0 {
 		t.Errorf("got %d, %d and %d, want 5, 7 and 0", all, some, unknown)
 	}
 }

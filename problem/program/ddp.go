@@ -52,6 +52,7 @@ func configureJob(t *trainer.Config, c *Config, r *problem.Run) error {
 		return err
 	}
 	text, err := json.Marshal(job)
-	t.Command, t.Env = slices.Concat([]string{self, "launch", "step", "ranks", "--"}, t.Command), append(t.Env, JobVariable+"="+string(text))
+	t.Command = slices.Concat([]string{self, "launch", "step", "ranks", "--"}, t.Command)
+	t.Env = append(t.Env, JobVariable+"="+string(text))
 	return err
 }

@@ -180,7 +180,8 @@ func readLastLines(path string, count int) (lines []string) {
 	text, _ := io.ReadAll(io.LimitReader(file, maxBytes))
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
-		if line = line[strings.LastIndex(line, "\r")+1:]; line != "" && !strings.HasPrefix(line, "warning: ") && !strings.HasPrefix(line, "weir: ") {
+		line = line[strings.LastIndex(line, "\r")+1:]
+		if line != "" && !strings.HasPrefix(line, "warning: ") && !strings.HasPrefix(line, "weir: ") {
 			lines = append(lines, display.ReplaceUnprintable(line))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -45,22 +46,18 @@ func Run(ctx context.Context, command []string, stdout, stderr io.Writer) error 
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	results := make(chan error)
+	var ranks sync.WaitGroup
 	for local := range job.Ranks[machine] {
 		cmd := exec.Command(command[0], command[1:]...)
 		cmd.Env, cmd.Stdout, cmd.Stderr = place.listVariables(local), stdout, stderr
-		go func() {
-			err := runRank(ctx, cmd)
-			if err != nil && ctx.Err() == nil {
+		ranks.Go(func() {
+			if err := runRank(ctx, cmd); err != nil && ctx.Err() == nil {
 				fmt.Fprintf(stderr, "weir trainer failed in rank %d: %v\n", place.firstRank+local, err) // see trainer/PROTOCOL.md
 				fail(ErrRankFailed)
 			}
-			results <- err
-		}()
+		})
 	}
-	for range job.Ranks[machine] {
-		<-results
-	}
+	ranks.Wait()
 	return context.Cause(ctx)
 }
 

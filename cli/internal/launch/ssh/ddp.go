@@ -66,7 +66,8 @@ func (s *backend) findJobFailure(in inspection, state launch.State) string {
 // stopJob stops the nodes first, since they would take the end of a worker for its loss.
 func (h *Hosts) stopJob(ctx context.Context, in inspection) error {
 	alive := in.selectProcesses(isAlive)
-	return cmp.Or(h.stopProcesses(ctx, selectRole(alive, nodeRole), io.Discard), h.stopProcesses(ctx, selectRole(alive, workerRole), io.Discard))
+	err := h.stopProcesses(ctx, selectRole(alive, nodeRole), io.Discard)
+	return cmp.Or(err, h.stopProcesses(ctx, selectRole(alive, workerRole), io.Discard))
 }
 
 // forgetJobCommand removes all that a process has kept of its job, except for the scripts' logs and own folders.
