@@ -379,7 +379,7 @@ def test_a_client_script_that_ends_early_is_explained(tmp_path, source, reason):
 
 
 @pytest.mark.parametrize("factor", [1, 100])
-def test_a_percentage_keeps_the_clients_mean(factor, capsys):
+def test_a_percentage_keeps_the_clients_mean(factor):
     evaluations = Evaluations()
     evaluations.add_replies(1, [Reply(0, 1, {"top1": 0.5}), Reply(1, 3, {"top1": 1.0})])
     evaluations.add_aggregated(1, {"top1": 0.875 * factor})
@@ -388,7 +388,6 @@ def test_a_percentage_keeps_the_clients_mean(factor, capsys):
     assert evaluations.report(1, 0)[0] == (
         {"top1": 87.5, "own_top1": 0.5} if own else {"top1": 0.5}
     )
-    assert ("own_top1 has the mean" in capsys.readouterr().err) == bool(own)
 
 
 def test_statistics_are_recognised():

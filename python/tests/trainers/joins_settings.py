@@ -4,6 +4,8 @@ import torch
 
 import weir
 
+RATE = 1e-12  # too small to change a loss; with 0, the run would fail as untrained
+
 run = weir.join()
 setting = run.args["setting"]
 data = torch.full((900 if run.client == 0 else 100, 2), 2.0)
@@ -31,7 +33,7 @@ def train_with_transformers():
 
     arguments = transformers.TrainingArguments(
         max_steps=1000,
-        learning_rate=0.0,
+        learning_rate=RATE,
         per_device_train_batch_size=4,
         auto_find_batch_size=setting == "hf finds its batch size",
         save_strategy="no",
@@ -69,24 +71,24 @@ def train_with_lightning():
             return loss
 
         def configure_optimizers(self):
-            return torch.optim.SGD(self.parameters(), lr=0.0)
+            return torch.optim.SGD(self.parameters(), lr=RATE)
 
     class Pair(lightning.LightningModule):
         """Makes the second optimiser's graph before the first one's step, as a GAN does."""
 
         def __init__(self):
             super().__init__()
-            self.a, self.b = (torch.nn.Parameter(torch.ones(())) for _ in range(2))
+            self.a, self.b = (torch.nn.Parameter(torch.zeros(())) for _ in range(2))
             self.automatic_optimization = False
 
         def training_step(self, batch, _):
-            losses = [8 * self.a.square(), 8 * self.b.square()]
+            losses = [8 * (self.a + 1).square(), 8 * (self.b + 1).square()]
             for optimizer, loss in zip(self.optimizers(), losses, strict=True):
                 self.manual_backward(loss)
                 optimizer.step()
 
         def configure_optimizers(self):
-            return [torch.optim.SGD([p], lr=0.0) for p in (self.a, self.b)]
+            return [torch.optim.SGD([p], lr=RATE) for p in (self.a, self.b)]
 
     model = Pair() if setting == "lightning with two optimisers" else Model()
     mixed = MixedPrecision("16-mixed", "cpu", torch.amp.GradScaler("cpu"))
