@@ -34,13 +34,12 @@ func (d ddpTimeline[T]) makePlan(request timeline.Request, assigned []ledger.Ass
 	}
 	request.Clients = present
 	lockstep := planner.PlanLockstep(request, r.Problem.Timeline.DDP.IsAdaptive)
-	plan := &ScriptPlan{
-		Budget:          problem.BudgetPosition{Spent: request.Position, RateFactor: lockstep.RateFactor, Clock: planner.FindClock(present)},
-		OuterRateFactor: lockstep.OuterRateFactor,
-	}
+	budget := problem.BudgetPosition{Spent: request.Position, RateFactor: lockstep.RateFactor, Clock: planner.FindClock(present)}
+	plan := &ScriptPlan{Budget: budget, OuterRateFactor: lockstep.OuterRateFactor}
 	for _, a := range assigned {
 		last, _ := r.Journal.Plans.Find(a.Client, a.Seq-1)
-		plan.Rounds = append(plan.Rounds, PlannedRound{a.Client, a.Seq, lockstep.Steps, min(last.Overlap, lockstep.Steps), lockstep.Overlap})
+		early := min(last.Overlap, lockstep.Steps)
+		plan.Rounds = append(plan.Rounds, PlannedRound{a.Client, a.Seq, lockstep.Steps, early, lockstep.Overlap})
 	}
 	return plan
 }

@@ -240,7 +240,8 @@ func TestWarmUpLeavesTheModelFinite(t *testing.T) {
 		result, err := Run(t.Context(), load(t, "clip.yaml", append(sets, "problem.dataset=synthetic", "stop.time=30s")...), Options{})
 		s := result.Summary
 		isUntrained := err != nil && strings.HasPrefix(err.Error(), "no update changed the model")
-		if accuracy := s.Metrics["test_accuracy"].Final; isUntrained != (s.Versions == 1) || !isUntrained && (err != nil || accuracy < 0.3) {
+		accuracy := s.Metrics["test_accuracy"].Final
+		if isUntrained != (s.Versions == 1) || !isUntrained && (err != nil || accuracy < 0.3) {
 			t.Errorf("%v: error %v, accuracy %.2f after %d versions, warnings %q", sets, err, accuracy, s.Versions, s.Warnings)
 		}
 	}
