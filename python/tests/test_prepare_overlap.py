@@ -17,6 +17,7 @@ from sites import run_weir
 
 import weir
 from weir._prepare.boundaries import Boundaries
+from weir._prepare.moments import Moments
 from weir._prepare.requests import TimelineRequests
 from weir._prepare.schedulers import TimelineSchedulers
 from weir._prepare.timeline import Timeline
@@ -182,3 +183,12 @@ def test_a_process_that_starts_in_the_last_validation_continues_in_the_last_epoc
         final_version=16, **{"wait_for_round.side_effect": [validation, None]}
     )
     assert timeline.begin_stretch() and timeline.boundary == 108
+
+
+def test_negative_numbers_under_the_name_of_a_second_moment_are_not_measured():
+    weights = torch.nn.Parameter(torch.zeros(2))
+    optimizer = torch.optim.SGD([weights])
+    optimizer.state[weights]["exp_avg_sq"] = torch.tensor([-3.0, 1.0])
+    assert Moments([optimizer]).measure() is None
+    optimizer.state[weights]["exp_avg_sq"] = torch.tensor([7.0, 1.0])
+    assert Moments([optimizer]).measure() == 2

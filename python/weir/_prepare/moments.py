@@ -35,7 +35,8 @@ class Moments:
         """Runs before an update, and returns the root of the largest mean second moment."""
         means = [x.mean() for x in self._list("exp_avg_sq") if x.numel()]
         self._earlier_means, self._means = self._means, [float(x) for x in means]
-        if not means or any(map(math.isnan, self._means)):
+        # NaN fails this too. A custom optimiser may keep other numbers than squares under the name.
+        if not means or not all(mean >= 0 for mean in self._means):
             return None
         return min(math.sqrt(max(self._means)), _MAX_GRADIENT_RMS)
 
