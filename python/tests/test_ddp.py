@@ -23,6 +23,7 @@ sys.path.append(str(Path(__file__).parents[2] / "tests/launch"))
 import local_hosts
 
 EPOCHS, STEPS = 4, 180
+MAX_LOSS_RATIO = 1.3  # a goal that local steps miss with several habits
 with_gpu = pytest.mark.skipif(not torch.cuda.is_available(), reason="needs a GPU")
 
 
@@ -102,7 +103,9 @@ def check_local_steps(project, habits, ranks):
     summary = weir.read(project.parent / "run").summary
     assert summary["ddp"]["local"] and summary["steps"] == STEPS
     assert EPOCHS < summary["versions"] < STEPS / 3
-    return summary
+    assert (summary["ddp"]["collectives"] >= STEPS) == ("collective" in habits)
+    if (ratio := min(own) / min(best)) > MAX_LOSS_RATIO:
+        pytest.xfail(f"the best loss is {ratio:.2f} times DDP's, and the goal is {MAX_LOSS_RATIO}")
 
 
 CROSSINGS = [
@@ -118,8 +121,7 @@ CROSSINGS = [
 
 @pytest.mark.parametrize("habits, ranks", CROSSINGS)
 def test_local_steps_keep_the_steps_and_files_of_torchrun(project, habits, ranks):
-    summary = check_local_steps(project, habits, ranks)
-    assert (summary["ddp"]["collectives"] >= STEPS) == ("collective" in habits)
+    check_local_steps(project, habits, ranks)
 
 
 HABITS = """accumulate average barrier batch-norm closure collective decay eval-in-step hook no-eval
