@@ -68,14 +68,14 @@ func (r simulatedDDP) run(ctx context.Context) error {
 		}
 	}
 	if !r.Compare || !found.IsLocal {
-		_, err := r.simulate(ctx, sections)
+		_, err := r.runSimulation(ctx, sections)
 		return err
 	}
 	baseline, listWritten, err := r.runPlain(ctx, plainSections)
 	if err != nil {
 		return err
 	}
-	out, err := r.simulate(ctx, sections)
+	out, err := r.runSimulation(ctx, sections)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (r simulatedDDP) describeScript(ctx context.Context) (model *problem.Descri
 		}
 		opened, err := cfg.OpenProblem(ctx, problem.Machine{Env: []string{trainer.TrialVariable}, Logs: filepath.Join(r.scratch, "trial")})
 		if err != nil {
-			return withoutScratchPaths(errors.New(own.RestorePaths(err.Error())), r.scratch)
+			return r.explainTrialError(err, own)
 		}
 		model = opened.(interface{ Describe() *problem.Description }).Describe()
 		return problem.Close(opened)
@@ -108,25 +108,12 @@ func (r simulatedDDP) runPlain(
 ) (o alone.Outcome, listWritten func() map[string]int64, err error) {
 	fmt.Fprintln(r.term.Err, "running the script with DDP's averaging")
 	command := *r.runCmd
-	command.Set = append(slices.Clip(command.Set), "problem.ddp=plain")
-	err = r.withOwnFolder(func(own *alone.Folder) error {
-		sections.folder = own.Dir
-		_, cfg, err := command.loadConfig(r.scratch, sections)
-		if err != nil {
-			return err
-		}
-		folder, err := runfolder.Create("", r.scratch, "plain")
-		if err != nil {
-			return err
-		}
-		j, err := runfolder.Begin(cfg, folder)
-		if err != nil {
-			return err
-		}
+	command.Set, r.runCmd = append(slices.Clip(command.Set), "problem.ddp=plain"), &command
+	err = r.withTrial(sections, func(trial *runfolder.Run, own *alone.Folder) error {
 		before := own.List(own.Dir)
-		loaded, _, err := j.Simulate(ctx, simulate.Options{})
+		loaded, _, err := trial.Simulate(ctx, simulate.Options{})
 		if err != nil {
-			return withoutScratchPaths(errors.New(own.RestorePaths(err.Error())), r.scratch)
+			return r.explainTrialError(err, own)
 		}
 		o = newDDPOutcome(loaded, "DDP", own.List(own.Dir).FindWritten(before))
 		before = own.List(".")

@@ -72,15 +72,15 @@ func (r simulatedRun) run(ctx context.Context) error {
 			return err
 		}
 	}
-	out, err := r.simulate(ctx, sections)
+	out, err := r.runSimulation(ctx, sections)
 	if err != nil {
 		return err
 	}
 	return r.printComparison(out, step, baseline, listWritten())
 }
 
-// simulate runs the simulation itself, and returns its folder.
-func (r simulatedRun) simulate(ctx context.Context, sections runSections) (out string, err error) {
+// runSimulation runs the simulation that the user has asked for, and returns its folder.
+func (r simulatedRun) runSimulation(ctx context.Context, sections runSections) (out string, err error) {
 	path, cfg, err := r.loadConfig(r.scratch, sections)
 	out = r.Out
 	if err == nil && out == "" {
@@ -201,10 +201,9 @@ func (r simulatedRun) withOwnFolder(use func(*alone.Folder) error) error {
 	return err
 }
 
-// tryFirstRounds simulates the first rounds in a folder of their own. It then interrupts the scripts, so that the code
-// after their loops does not run.
-func (r simulatedRun) tryFirstRounds(ctx context.Context, sections runSections, opt simulate.Options) (loaded *record.Loaded, err error) {
-	err = r.withOwnFolder(func(own *alone.Folder) error {
+// withTrial calls use with a simulation whose scripts work in a copy of the current folder. Its record is temporary.
+func (r simulatedRun) withTrial(sections runSections, use func(*runfolder.Run, *alone.Folder) error) error {
+	return r.withOwnFolder(func(own *alone.Folder) error {
 		sections.folder = own.Dir
 		_, cfg, err := r.loadConfig(r.scratch, sections)
 		if err != nil {
@@ -214,10 +213,23 @@ func (r simulatedRun) tryFirstRounds(ctx context.Context, sections runSections, 
 		if err != nil {
 			return err
 		}
-		j, err := runfolder.Begin(cfg, folder)
+		trial, err := runfolder.Begin(cfg, folder)
 		if err != nil {
 			return err
 		}
+		return use(trial, own)
+	})
+}
+
+// explainTrialError names the user's folder in place of those that are about to be deleted.
+func (r simulatedRun) explainTrialError(err error, own *alone.Folder) error {
+	return withoutScratchPaths(errors.New(own.RestorePaths(fmt.Sprint(err))), r.scratch)
+}
+
+// tryFirstRounds simulates the first rounds in a folder of their own. It then interrupts the scripts, so that the code
+// after their loops does not run.
+func (r simulatedRun) tryFirstRounds(ctx context.Context, sections runSections, opt simulate.Options) (loaded *record.Loaded, err error) {
+	err = r.withTrial(sections, func(trial *runfolder.Run, own *alone.Folder) error {
 		trying, interrupt := context.WithCancel(ctx)
 		defer interrupt()
 		opt.Machine.Env = []string{trainer.TrialVariable}
@@ -226,8 +238,8 @@ func (r simulatedRun) tryFirstRounds(ctx context.Context, sections runSections, 
 				interrupt()
 			}
 		}
-		if loaded, _, err = j.Simulate(trying, opt); loaded == nil || ctx.Err() != nil {
-			return cmp.Or(ctx.Err(), withoutScratchPaths(errors.New(own.RestorePaths(fmt.Sprint(err))), r.scratch))
+		if loaded, _, err = trial.Simulate(trying, opt); loaded == nil || ctx.Err() != nil {
+			return cmp.Or(ctx.Err(), r.explainTrialError(err, own))
 		}
 		return nil
 	})
