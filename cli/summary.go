@@ -329,6 +329,9 @@ func suggestLoading(dir string) string {
 	if runfolder.PathExists(dir, record.FirstStageFolder) {
 		return "load the script's own checkpoint: the models in " + filepath.Join(dir, record.FirstStageFolder) + " lack its later training"
 	}
+	if record.LacksAverage(dir) {
+		return "load the script's own checkpoint: weir's models lack its moving average"
+	}
 	which, argument := "final", ""
 	if runfolder.PathExists(dir, filepath.Join("models", "best.safetensors")) {
 		which, argument = "best", `, "best"`

@@ -26,7 +26,9 @@ type Description struct {
 	Order []string `json:",omitzero"`
 	// HFConfig is the text of config.json if the saved model is a whole Hugging Face model.
 	HFConfig string `json:",omitzero"`
-	Samples  []int  // sample count per client; the client's weight p_i is Samples[i] over the sum
+	// Unsaved is a JSON object for the metadata of model files, by which a loader checks the tensors that they lack.
+	Unsaved string `json:",omitzero"`
+	Samples []int  // sample count per client; the client's weight p_i is Samples[i] over the sum
 	// Unweighted is true if the clients' sample counts are unknown; Samples is then 1 for each.
 	Unweighted bool `json:",omitzero"`
 	// Private is true if only a client's own worker knows its sample count; the entries of other
@@ -199,16 +201,23 @@ func forEachElementOffset(at int, axes []Axis, visit func(at int)) {
 	}
 }
 
-// maxHFConfigBytes leaves room for the tensors in the message that carries a description.
-const maxHFConfigBytes = 256 << 10
+// maxMetadataBytes leaves room for the tensors in the message that carries a description.
+const maxMetadataBytes = 256 << 10
+
+func isValidMetadata(text string) bool {
+	return text == "" || len(text) <= maxMetadataBytes && json.Unmarshal([]byte(text), new(map[string]any)) == nil
+}
 
 // Check validates a description received from another process, and returns the first error.
 func (d *Description) Check() error {
 	if d.Dim < 0 || d.Dim > math.MaxInt32 {
 		return fmt.Errorf("the model has %d parameters: must be 0 to %d", d.Dim, math.MaxInt32)
 	}
-	if text := d.HFConfig; text != "" && (len(text) > maxHFConfigBytes || json.Unmarshal([]byte(text), new(map[string]any)) != nil) {
-		return fmt.Errorf("the model's Hugging Face config must be a JSON object of at most %d bytes", maxHFConfigBytes)
+	if !isValidMetadata(d.HFConfig) {
+		return fmt.Errorf("the model's Hugging Face config must be a JSON object of at most %d bytes", maxMetadataBytes)
+	}
+	if !isValidMetadata(d.Unsaved) {
+		return fmt.Errorf("the field unsaved must be a JSON object of at most %d bytes", maxMetadataBytes)
 	}
 	end, inStatistics, names, saved := 0, false, map[string]bool{}, map[string]bool{}
 	for _, t := range d.Tensors {
@@ -280,9 +289,9 @@ func (d *Description) MeasureNames() string {
 func (d *Description) Digest() string {
 	shared := *d
 	shared.Data, shared.Content, shared.Warnings, shared.Choices = "", "", nil, nil
-	shared.Unweighted = false                                             // equal weights are the same problem, whether declared or assumed
-	shared.Saved, shared.Order, shared.HFConfig = nil, nil, ""            // the form of the model file does not affect training
-	shared.Partition, shared.ClientNames, shared.CodeDigest = "", nil, "" // sites may have programs of their own
+	shared.Unweighted = false                                                      // equal weights are the same problem, whether declared or assumed
+	shared.Saved, shared.Order, shared.HFConfig, shared.Unsaved = nil, nil, "", "" // the form of the model file does not affect training
+	shared.Partition, shared.ClientNames, shared.CodeDigest = "", nil, ""          // sites may have programs of their own
 	shared.FrozenDigest, shared.OpenMetrics, shared.HasLooseDirections, shared.DataSample = "", false, false, nil
 	if d.OpenMetrics {
 		shared.Measures = nil

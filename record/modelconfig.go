@@ -1,6 +1,7 @@
 package record
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,6 +16,7 @@ import (
 const (
 	modelConfigFile = "config.json"
 	modelConfigKey  = "hf_config"
+	unsavedKey      = "unsaved" // see problem.Description
 )
 
 // ExtractModelConfig writes config.json beside the final model in dir, if there is a model and it
@@ -38,6 +40,20 @@ func ExtractModelConfig(dir string) error {
 		return fmt.Errorf("writing the model's %s: %w", modelConfigFile, err)
 	}
 	return nil
+}
+
+// LacksAverage reports whether the script of the run in dir has kept a moving average of its model, which no model file has.
+func LacksAverage(dir string) bool {
+	f, err := os.Open(filepath.Join(dir, modelFile))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	var unsaved struct {
+		Average bool `json:"average"`
+	}
+	metadata, err := readMetadata(f)
+	return err == nil && json.Unmarshal([]byte(metadata[unsavedKey]), &unsaved) == nil && unsaved.Average
 }
 
 // hasModelConfig reports whether dir has a config.json.

@@ -32,6 +32,7 @@ type Model struct {
 	Saved         map[string][]string    // names under which tensors are saved; see problem.Description
 	Order         []string               // see problem.Description
 	HFConfig      string                 // see problem.Description
+	Unsaved       string                 // see problem.Description
 	Preprocessing *problem.Preprocessing // nil if the inputs need no preprocessing
 
 	// States are the client states that Keep saves beside the model; nil if there are none.
@@ -75,6 +76,9 @@ func (m *Model) save(path string, write func(string, func(io.Writer) error) erro
 	maps.Copy(metadata, extra)
 	if m.HFConfig != "" {
 		metadata[modelConfigKey] = m.HFConfig
+	}
+	if m.Unsaved != "" {
+		metadata[unsavedKey] = m.Unsaved
 	}
 	if len(m.Order) > 0 {
 		text, err := json.Marshal(m.Order)

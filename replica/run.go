@@ -277,7 +277,7 @@ func (r *Run[T]) Saved(x []T) record.Model {
 	var m record.Model
 	if r.Problem != nil {
 		m.Tensors, m.Saved, m.Preprocessing = r.Problem.Tensors, r.Problem.Saved, r.Problem.Preprocessing
-		m.HFConfig, m.Order = r.Problem.HFConfig, r.Problem.Order
+		m.HFConfig, m.Order, m.Unsaved = r.Problem.HFConfig, r.Problem.Order, r.Problem.Unsaved
 	}
 	switch x := any(x).(type) {
 	case []float32:

@@ -24,6 +24,7 @@ type modelDescription struct {
 	Order   []string            `json:"order"` // see problem.Description
 	// HFConfig is the text of config.json if the saved model is a whole Hugging Face model.
 	HFConfig string       `json:"hf_config"`
+	Unsaved  string       `json:"unsaved"` // see problem.Description
 	Samples  sampleCounts `json:"samples"`
 	Own      int          `json:"own"` // samples of an isolated process's own client; replaces Samples
 	// SizedLater is set if the program states a client's size only in its responses to work.
@@ -134,7 +135,7 @@ func (d *modelDescription) toProblemDescription(clients int, hosted ...uint32) (
 	if len(d.Tensors) == 0 {
 		return nil, errors.New("it has no tensors")
 	}
-	p := &problem.Description{Dim: d.Dim, Samples: d.Samples, Saved: d.Saved, Order: d.Order, HFConfig: d.HFConfig}
+	p := &problem.Description{Dim: d.Dim, Samples: d.Samples, Saved: d.Saved, Order: d.Order, HFConfig: d.HFConfig, Unsaved: d.Unsaved}
 	p.StartLoaded, p.StartMissing, p.StartDigest = d.Start.Loaded, d.Start.Missing, d.Start.Digest
 	p.OpenMetrics, p.WantsFinalModel = d.OpenMetrics, d.Finishes
 	if d.Timeline != nil {

@@ -52,6 +52,16 @@ def test_a_failed_ending_and_other_validation_data_are_named(tmp_path: Path) -> 
     assert expected <= set(list_findings(tmp_path))
 
 
+def test_a_model_without_its_average_is_neither_advised_nor_loaded(tmp_path: Path) -> None:
+    before = "import copy, functools; weir.prepare = functools.partial(weir.prepare, ema=copy.deepcopy(model))"  # noqa: E501
+    ended = simulate(tmp_path, before=before)
+    assert "lack its moving average" in ended.stdout and "load_into" not in ended.stdout, ended
+    run, model = weir.read(tmp_path / "run"), torch.nn.Linear(40, 1)
+    with pytest.raises(ValueError, match="moving average"):
+        run.load_into(model, "best")
+    model.load_state_dict(run.state_dict(), strict=False)
+
+
 WITH_UNSENT_TENSORS = """
 model.register_buffer("epochs", torch.tensor(0))
 model.register_buffer("seen", torch.zeros({seen}, dtype=torch.bool))

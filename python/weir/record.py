@@ -96,8 +96,8 @@ class Record:
         """Loads a saved model into a torch module, and returns the module.
 
         A run saves only what it has trained. Frozen tensors keep the values that the module has, so
-        build the module as the script did, with its pretrained weights and its adapters. After a
-        prepared script, other values raise a `ValueError`.
+        build the module as the script did, with its pretrained weights and its adapters. Other
+        values raise a `ValueError`, and so does the run of a script with a moving average.
 
         Args:
             model: The torch module, or the list of modules that `weir.prepare` got.
@@ -118,7 +118,8 @@ class Record:
                 f"the model lacks {len(unknown)} of the run's {len(saved)} tensors, such as "
                 f"{min(unknown)}: build it as the script did"
             )
-        check_unsent(self._read_unsent(which), module.state_dict())
+        unsaved = json.loads(_read_metadata(self._model_path(which)).get("unsaved", "{}"))
+        check_unsent(unsaved | self._read_unsent(which), module.state_dict())
         module.load_state_dict(saved, strict=False)
         return model
 
@@ -132,7 +133,7 @@ class Record:
             final = self._read_unsent("final")
             lacking = [*final.get("lacking", []), *final.get("values", {})]
             counts = [name for name in lacking if not name.endswith("num_batches_tracked")]
-            return {"samples": final.get("samples", {}), "lacking": counts}
+            return {"lacking": counts}
         paths = sorted(folder.glob("*.state"), key=lambda path: (len(path.name), path.name))
         data = next(filter(None, map(Path.read_bytes, paths)), b"")
         # Another trainer's state may have any format.
@@ -174,9 +175,7 @@ class Record:
         final, model = self.folder / "clients", self._model_path(which)
         if model.parent == self.folder:
             return final
-        with model.open("rb") as file:
-            header = json.loads(file.read(int.from_bytes(file.read(8), "little")))
-        version = int(header["__metadata__"]["version"])
+        version = int(_read_metadata(model)["version"])
         kept = model.with_name(f"{version}.clients")
         if kept.exists() or version == 0 or not final.exists():
             return kept
@@ -194,8 +193,8 @@ class Record:
         far as the data set has them. A regression has `target` in place of `classes`: the
         prediction is `output / target["scale"] + target["mean"]`.
         """
-        header, _ = _parse_header((self.folder / "model.safetensors").read_bytes())
-        return dict(json.loads(header["__metadata__"].get("preprocessing", "{}")))
+        metadata = _read_metadata(self.folder / "model.safetensors")
+        return dict(json.loads(metadata.get("preprocessing", "{}")))
 
     def predict(
         self,
@@ -380,6 +379,12 @@ def _parse_header(model: bytes) -> tuple[dict[str, Any], int]:
     """Returns the header of a safetensors file, and where the numbers begin."""
     begin = 8 + int.from_bytes(model[:8], "little")
     return json.loads(model[8:begin]), begin
+
+
+def _read_metadata(model: Path) -> dict[str, str]:
+    with model.open("rb") as file:
+        header = json.loads(file.read(int.from_bytes(file.read(8), "little")))
+    return dict(header.get("__metadata__", {}))
 
 
 def _read_columns(path: Path) -> dict[str, NDArray[Any]]:

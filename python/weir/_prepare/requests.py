@@ -19,7 +19,7 @@ from weir._round.overlap import Overlap
 from weir._round.requests import Requests
 from weir._round.training_state import Kept
 from weir._torch.opacus_noise import NoiseGuard
-from weir._torch.unsent_tensors import UnsentTensors
+from weir._torch.unsent_tensors import describe_changes
 from weir.trainer import Report
 
 # Up to so many parameters, writing the optimiser's state costs a round little more than its syncs.
@@ -104,7 +104,6 @@ class TimelineRequests:
         self._takes_changes = self._follows_overlap and self.early_steps.takes_changes
         if self._follows_overlap:
             self._kept.add(self.early_steps)
-        self._unsent = UnsentTensors(self.module)
         self.module.frozen.warns_of_changes = False  # the client's state has them
         self._has_restored = False
         self._newest_version, self._newest_position = -1, 0
@@ -112,7 +111,9 @@ class TimelineRequests:
     def _is_large(self) -> bool:
         return int(self.module.layout.dim) > _MAX_SMALL_MODEL
 
-    def describe(self, timeline: Mapping[str, Any], metrics: Mapping[str, str]) -> None:
+    def describe(
+        self, timeline: Mapping[str, Any], metrics: Mapping[str, str], *, has_average: bool
+    ) -> None:
         """Sends the model's layout and the script's timeline."""
         self._site.connection.send_description(
             self.module.layout,
@@ -125,7 +126,7 @@ class TimelineRequests:
             timeline=timeline,
             **({"follows_overlap": True} if self._follows_overlap else {}),
             **({"takes_changes": True} if self._takes_changes else {}),
-            **self.module.describe(),
+            **self.module.describe(has_average=has_average),
         )
 
     def receive(self) -> Request | None:
@@ -203,7 +204,7 @@ class TimelineRequests:
         self.exchange.store_model()
         if self._large_state is not None:
             self._large_state.record_update(request.end)
-        state = self.exchange.save_state(request.message["round"], self._unsent.describe())
+        state = self.exchange.save_state(request.message["round"], describe_changes(self.module))
         fields = {"seconds": time.monotonic() - self._round_began} if self._follows_overlap else {}
         wants_change = continues and self._takes_changes and self.early_steps.takes_changes
         if wants_change:

@@ -157,7 +157,8 @@ class Timeline:
             self._requests.module, [*schedulers.optimizers, *self._stepped]
         )
         fixed = {} if all(map(can_raise_rate, self._stepped)) else {"fixed_rate": True}
-        self._requests.describe({**boundaries.describe(), **data, **fixed}, metrics or {})
+        timeline = {**boundaries.describe(), **data, **fixed}
+        self._requests.describe(timeline, metrics or {}, has_average=bool(self._averages))
         self._site.exit_handler.watch_rounds(self, is_unlimited=True)
         self._site.exit_handler.end_training = self.end_training
         return self._requests

@@ -21,6 +21,7 @@ from weir._torch.roles import Role, assign_roles
 from weir._torch.rounding import add_rounded_change
 from weir._torch.tensors import Bound, Index, Place, saved_names
 from weir._torch.transfers import await_copies, pin_vector, start_addition, start_copy
+from weir._torch.unsent_tensors import describe_unsaved
 from weir._torch.warm_start import Stored, load_start
 
 Values = Mapping[str, torch.Tensor]
@@ -86,10 +87,15 @@ class Module:
         )
         self.frozen.copy_initial_values(self.index)
 
-    def describe(self) -> dict[str, Any]:
+    def describe(self, *, has_average: bool = False) -> dict[str, Any]:
         """Returns the fields of the `describe` message that concern the unsynchronised tensors."""
+        # A buffer of several integers may be a random permutation. A single one is a counter.
+        tables = [b for b in self._select("reset") if self._is_counter(b) and b.own.numel() > 1]
+        unsaved = describe_unsaved(
+            self.index.model, self.frozen.shared_parameters + tables, has_average=has_average
+        )
         sample = self.frozen.sample
-        return self.start_use | ({"frozen_sample": sample} if sample else {})
+        return self.start_use | unsaved | ({"frozen_sample": sample} if sample else {})
 
     def slot(self, vector: NDArray[Any]) -> list[torch.Tensor]:
         """Returns the model's tensors as views of a vector in shared memory.
