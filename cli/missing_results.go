@@ -13,7 +13,7 @@ import (
 // lostEndingKinds say that the files which a program writes after the run are missing, or hold another model.
 var lostEndingKinds = []finding.Kind{
 	finding.FailedEnding, finding.TerminatedEnding, finding.MissedFinalModel,
-	"trainer:export_failed", "trainer:script_terminated", "trainer:checkpoints_not_copied",
+	"trainer:export_failed", "trainer:script_terminated", "trainer:checkpoints_not_copied", "trainer:own_model_saved",
 }
 
 // setFirstStageAside moves the models of a run whose script has trained a further stage by itself, which they lack.

@@ -118,10 +118,12 @@ class ComposedCell(NamedTuple):
 
     @property
     def refusal(self) -> str | None:
-        """The words with which `prepare` must refuse the script."""
-        if self.is_prepared and self.schedule == "by-hand":
+        """The words with which weir must refuse the script."""
+        if self.schedule != "by-hand":
+            return None
+        if self.is_prepared:
             return "changes its learning rate within an epoch"
-        return None
+        return "something else changes the learning rate"
 
     def config(self, launcher: list[str], notes: Path) -> dict[str, Any]:
         """Returns the run's config. The scripts note their steps and faults in `notes`."""

@@ -14,7 +14,7 @@ from conformance.composed import EPOCHS, SAMPLES, STOP_EPOCH, ComposedCell
 Note = dict[str, Any]
 
 # The words of the findings that may excuse a difference.
-RATE_FINDINGS = ("something else changes the learning rate", "cannot catch up", "steps late")
+RATE_FINDINGS = ("cannot catch up", "steps late")
 ORDER_FINDING = "begins with another batch"
 
 

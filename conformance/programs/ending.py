@@ -40,7 +40,9 @@ def train_with_transformers(run: weir.Joined, model: Any, texts: Any, validation
         arguments.eval_strategy = arguments.save_strategy = "epoch"
         arguments.load_best_model_at_end = True
         arguments.metric_for_best_model, arguments.greater_is_better = "loss", False
-        callbacks.append(transformers.EarlyStoppingCallback(endings.EPOCHS - 1, 1e9))
+        callbacks.append(
+            weir.per_machine(transformers.EarlyStoppingCallback(endings.EPOCHS - 1, 1e9))
+        )
     trainer = transformers.Trainer(
         model, arguments, train_dataset=texts, eval_dataset=validation, callbacks=callbacks
     )
@@ -70,7 +72,8 @@ def train_with_lightning(run: weir.Joined, model: Any, texts: Any, validation: A
 
     callbacks = [weir.lightning.Callback(run)]
     if run.args["stop"] == "early":
-        callbacks.append(lightning.pytorch.callbacks.EarlyStopping("loss", 1e9, endings.EPOCHS - 1))
+        stopper = lightning.pytorch.callbacks.EarlyStopping("loss", 1e9, endings.EPOCHS - 1)
+        callbacks.append(weir.per_machine(stopper))
     trainer = lightning.Trainer(
         max_epochs=count_epochs(run),
         accelerator="cpu",

@@ -231,13 +231,25 @@ def test_the_schedulers_of_an_optimiser_follow_together():
     assert not take_findings()
 
 
-def test_a_scheduler_that_does_not_follow_is_named():
+def test_a_scheduler_that_does_not_follow_is_refused():
     optimizer, warm_up, decay = build_pair()
     following = FollowingScheduler(warm_up, LENGTH)
     take_step(optimizer, warm_up)
     decay.step()
     following.check_own_calls()
-    assert [finding["kind"] for finding in take_findings()] == ["rate_overridden"]
+    with pytest.raises(UnsupportedError, match="something else changes the learning rate"):
+        following.place(RoundBudget(LENGTH), 1)
+
+
+def test_a_script_may_load_its_optimiser_without_its_scheduler():
+    optimizer, warm_up = build("linear")
+    rates = [take_step(optimizer, warm_up)[0] for _ in range(3)]
+    restarted, warm_up = build("linear")
+    following = FollowingScheduler(warm_up, LENGTH)
+    restarted.load_state_dict(optimizer.state_dict())
+    following.check_own_calls()
+    following.place(RoundBudget(LENGTH), 1)
+    assert take_step(restarted, warm_up)[0] == rates[1]
 
 
 @pytest.mark.parametrize("accumulated, frequency", [(1, 1), (1, 4), (2, 3), (3, 2), (3, 5), (4, 2)])

@@ -21,7 +21,7 @@ import weir
 from weir._join.schedulers import FollowingScheduler
 from weir._protocol import checks, loaded_modules
 from weir._protocol.budget import RoundBudget
-from weir._protocol.notices import take_findings
+from weir._protocol.notices import UnsupportedError, take_findings
 
 AXES = script.LOADERS, list(script.SAMPLERS), script.SCHEDULERS, list(script.BATCHES)
 DOUBLE = 0, 2, 3, 1  # in the field of four elements, where xor adds
@@ -83,15 +83,17 @@ def test_a_cycle_yields_what_its_loader_does_also_after_a_restart(loader: str) -
     assert not take_findings()
 
 
-def test_a_rate_that_changes_before_the_schedulers_step_is_named() -> None:
+def test_a_rate_that_changes_before_the_schedulers_step_is_refused() -> None:
     optimizer = torch.optim.SGD([torch.zeros(1, requires_grad=True)], 0.1)
     following = FollowingScheduler(scheduler := torch.optim.lr_scheduler.StepLR(optimizer, 5), 20)
     optimizer.step()
     optimizer.param_groups[0]["lr"] /= 2
     scheduler.step()
     following.check_own_calls()
-    following.place(RoundBudget(20), 3)
-    assert "at step 1 the script has 0.05, and weir sets 0.1" in take_findings()[0]["text"]
+    with pytest.raises(
+        UnsupportedError, match=r"step 1 the script has 0\.05, and the schedule 0\.1"
+    ):
+        following.place(RoundBudget(20), 3)
 
 
 def test_a_failing_check_raises_nothing_and_is_named_once(capsys: Any) -> None:

@@ -74,8 +74,9 @@ def test_scripts_keep_their_own_length(tmp_path, command):
 
 
 @full
-def test_a_script_without_finish_is_warned_and_not_restarted(tmp_path):
-    record, said = train(tmp_path, kind="forgets", lengths=[6, 9])
+@pytest.mark.parametrize("saves", [True, False])
+def test_a_script_without_finish_is_not_restarted_and_must_not_save(tmp_path, saves):
+    record, said = train(tmp_path, status=int(saves), kind="forgets", lengths=[6, 9], saves=saves)
     assert "call run.finish() after the training loop" in said
     assert record.updates()["steps"].sum() == 15
 
@@ -92,7 +93,7 @@ def test_a_script_that_is_interrupted_is_started_again(tmp_path, cause):
 
 @full
 def test_a_run_without_a_limit_ends_although_its_scripts_read_over(tmp_path):
-    record, said = train(tmp_path, kind="forgets", lengths=[6, 9], watches=True)
+    record, said = train(tmp_path, kind="forgets", lengths=[6, 9], watches=True, saves=False)
     assert "call run.finish() after the training loop" in said
     assert record.updates()["steps"].sum() == 15
 
@@ -119,9 +120,10 @@ def test_master_weights_and_wrappers_change_nothing(tmp_path):
 
 
 @full
-def test_state_that_is_not_shared_is_named(tmp_path):
-    _, said = train(tmp_path, "ends.py", "aggregate.kind=fedavg", "local.steps=20", kind="faulty")
-    assert "trains 1 parameters outside the model" in said
+@pytest.mark.parametrize("kind", ["faulty", "personal", "unused"])
+def test_trained_parameters_outside_the_model_are_refused_unless_declared(tmp_path, kind):
+    _, said = train(tmp_path, status=int(kind == "faulty"), kind=kind)
+    assert ("trains 1 parameters outside the model" in said) == (kind == "faulty")
 
 
 @full

@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import sys
+from contextlib import nullcontext
 from copy import deepcopy
 
 import pytest
@@ -45,13 +46,13 @@ def swap_in_copy(model, copy):
         (lambda model, copy: (copy.load_state_dict(model.state_dict()), copy(X)), ""),
         (lambda model, copy: deepcopy(model)(X), ""),
         (lambda model, copy: torch.compile(lambda: model(X), backend="eager")(), ""),
-        (lambda model, copy: copy(X.to(model[0].weight.device)), "does not use the attached"),
-        (lambda model, copy: copy[0].weight.sum(), "does not use the attached"),
+        (lambda model, copy: model.traced(X), "does not use the attached"),
     ],
 )
-def test_an_evaluation_of_a_copy_is_named(evaluate, warning):
+def test_an_evaluation_of_the_model_is_accepted(evaluate, warning):
     model = nn.Sequential(nn.Linear(2, 2))
     copy, watch = deepcopy(model), EvaluationWatch(Module(model, "mean", "float32"))
+    vars(model)["traced"] = model[0].weight.detach().numpy().dot  # as invisible as a trace
     with torch.no_grad():
         for _ in range(4):
             with watch.observe():
@@ -60,6 +61,19 @@ def test_an_evaluation_of_a_copy_is_named(evaluate, warning):
     said = take_warnings()
     assert said.count("evaluate ") == bool(warning) and warning in said
     assert not nn.modules.module._global_forward_pre_hooks
+
+
+@pytest.mark.parametrize(
+    "evaluate",
+    [lambda model, copy: copy(X.to(model.weight.device)), lambda model, copy: copy.weight.sum()],
+)
+def test_an_evaluation_of_a_copy_is_refused(evaluate):
+    model = nn.Linear(2, 2)
+    copy, watch = deepcopy(model), EvaluationWatch(Module(model, "mean", "float32"))
+    with pytest.raises(UnsupportedError, match="uses a copy"):
+        for _ in range(2):
+            with watch.observe():
+                evaluate(model, copy)
 
 
 def test_an_evaluation_with_other_weights_is_refused():
@@ -79,8 +93,20 @@ def test_a_copy_that_misses_the_start_is_named(copy_kind):
     model.weight.data.add_(1)
     if copy_kind == "refreshed":
         copy.load_state_dict(model.state_dict())
-    copies.check()
+    copies.check_use()
     assert ("problem.start is loaded in" in take_warnings()) == (copy_kind in ("stale", "cast"))
+
+
+@pytest.mark.parametrize("is_meant", [False, True])
+def test_a_reference_model_that_misses_the_start_is_refused(is_meant):
+    model = nn.Linear(2, 2)
+    reference = weir.per_machine(deepcopy(model)) if is_meant else deepcopy(model)
+    copies = EarlyCopies(Module(model, "mean", "float32"))
+    model.weight.data.add_(1)
+    reference(X)
+    with nullcontext() if is_meant else pytest.raises(UnsupportedError, match=r"problem\.start"):
+        copies.check_use()
+    assert not take_warnings() and not nn.modules.module._global_forward_pre_hooks
 
 
 def test_a_folder_that_another_process_has_claimed_is_named(tmp_path):

@@ -12,13 +12,12 @@ import transformers
 from transformers.trainer_pt_utils import find_batch_size
 
 from weir._join.callbacks import add_default_evaluation, should_finish
-from weir._join.local_decisions import warn_of_early_stopping
+from weir._join.local_decisions import refuse_early_stopping
 from weir._join.shared_files import claim_folder
 from weir._join.validation import validate_transformers
 from weir._prepare.alone import AloneRecord
 from weir._prepare.site import Site
 from weir._protocol import semantics
-from weir._protocol.checks import check
 from weir._protocol.launch import is_in_run
 from weir._protocol.notices import UnsupportedError, warn
 from weir._torch.parallel import DEEPSPEED, SUPPORTED
@@ -153,7 +152,9 @@ class Callback(transformers.TrainerCallback):
             options["follow_budget"] = {trainer.lr_scheduler: state.max_steps}
             # A warm-up that is given as a share fits any length.
             self._run._is_length_from_data = args.max_steps <= 0 and not _has_warm_up_share(args)
-        self._warn_of_local_decisions(trainer)
+        refuse_early_stopping(trainer.callback_handler.callbacks, self._run)
+        if args.load_best_model_at_end:
+            _warn_of_unloaded_model()
         options.setdefault("tokenizer", getattr(trainer, "processing_class", None))
         if evaluate := options.get("evaluate"):
             options["evaluate"] = lambda: _select_metrics(evaluate(), options.get("metrics"))
@@ -173,12 +174,6 @@ class Callback(transformers.TrainerCallback):
         if self._run._rules in semantics.WHOLE_TRAINING_STATE:
             model = _add_loss_modules(model, getattr(trainer, "loss", None))
         self._run.attach(model, inner, **options)
-
-    @check
-    def _warn_of_local_decisions(self, trainer: transformers.Trainer) -> None:
-        warn_of_early_stopping(trainer.callback_handler.callbacks, self._run.clients)
-        if trainer.args.load_best_model_at_end:
-            _warn_of_unloaded_model()
 
     def _wrap_training_step(self, trainer: transformers.Trainer) -> None:
         """Wraps `training_step` to sum the loss of every batch.

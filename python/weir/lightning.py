@@ -14,7 +14,7 @@ from typing import Any
 import torch
 
 from weir._join.callbacks import add_default_evaluation, should_finish
-from weir._join.local_decisions import warn_of_early_stopping
+from weir._join.local_decisions import refuse_early_stopping
 from weir._join.schedulers import StepCalls, count_scheduler_calls
 from weir._join.shared_files import claim_folder
 from weir._join.validation import (
@@ -130,7 +130,7 @@ class Callback(_LightningCallback):
         self._follows_budget = options.get("follow_budget") not in (None, False)
         if self._follows_budget:
             self._own_limits.enter_context(_lift_stop_tests(trainer.fit_loop))
-        warn_of_early_stopping(trainer.callbacks, self._run.clients)
+        refuse_early_stopping(trainer.callbacks, self._run)
         if self._run.clients > 1 and any(map(_selects_best, trainer.checkpoint_callbacks)):
             _warn_of_own_checkpoint()
         loaders = find_validation_data(trainer)

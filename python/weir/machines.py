@@ -20,7 +20,8 @@ def per_machine(item: T) -> T:
     Args:
         item: A data set or a stream, which weir then neither compares nor divides. A module, a
             tensor or a list of tensors that is frozen, follows the model, or has an optimiser of
-            its own. Or the path of a file or a folder that the script saves within a round.
+            its own. Or the path of a file or a folder that the script saves within a round. In a
+            joined script also a library's early stopping, or a model that ends as its own.
 
     """
     _declared.append(Path(item).absolute() if isinstance(item, str | os.PathLike) else item)

@@ -43,12 +43,17 @@ model = torch.nn.Sequential(
     frozen, checkpoint_wrapper(norm) if kind == "wrapped" else norm, torch.nn.Linear(3, 2)
 )
 trained = [p for p in model.parameters() if p.requires_grad]
-outside = torch.ones(2, requires_grad=kind == "faulty")
+outside = torch.ones(2, requires_grad=kind in ("faulty", "personal"))
+trained += [outside] * outside.requires_grad + [torch.ones(2, requires_grad=True)] * (
+    kind == "unused"
+)
+if kind == "personal":
+    weir.per_machine(outside)
 optimizer = {"master": MasterSGD, "hidden": HiddenSGD}.get(kind)
 if optimizer is None:
     optimizer = torch.optim.SGD(trained, lr=1e30 if kind == "explodes" else 0.02)
 else:
-    optimizer = optimizer(trained + [outside] * outside.requires_grad, {"lr": 0.02})
+    optimizer = optimizer(trained, {"lr": 0.02})
 x = torch.randn(8, 3, generator=torch.Generator().manual_seed(run.client)) + run.client
 
 
@@ -75,4 +80,5 @@ if lengths and kind != "forgets":
     run.finish()
 if kind == "stalls" and run.client == 1:
     time.sleep(3600)
-torch.save(model.state_dict(), f"site-{run.client}.pt")
+if run.args.get("saves", True):
+    torch.save(model.state_dict(), f"site-{run.client}.pt")

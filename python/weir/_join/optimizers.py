@@ -13,11 +13,11 @@ from torch.optim.optimizer import (
     register_optimizer_step_pre_hook,
 )
 
-from weir._protocol.checks import check
 from weir._protocol.notices import UnsupportedError, warn
 from weir._round.master_weights import HeldWeights
 from weir._torch.binding import Module
 from weir._torch.optimizers import is_capturing, list_parameters
+from weir.machines import _is_declared
 
 _MAX_WAIT_STEPS = 100  # steps to wait for an iteration's last optimiser, which may be discarded
 _MAX_FOREIGN_STEPS = 1000  # consecutive steps on a copy of the model before the run fails
@@ -58,6 +58,7 @@ class Optimizers:
         self._schedule = schedule
         self._stepped, self._prepare = stepped, prepare
         self._hook: Any = None
+        self._outside: list[torch.Tensor] = []
         self._is_in_step = False  # of the attached optimiser, which may step inner ones
         self.held_weights = HeldWeights()
         """The weights that the optimisers hold themselves."""
@@ -89,23 +90,25 @@ class Optimizers:
         self._foreign_steps = 0
         self._schedule.note_rates(optimizer)
 
-    @check
-    def warn_of_outside_parameters(self, optimizers: list[Any]) -> None:
-        """Names the parameters that are trained, but are not in the attached model.
+    def find_outside_parameters(self, optimizers: list[Any]) -> None:
+        """Notes the optimisers' parameters that the attached model lacks. None may get a gradient.
 
         Args:
             optimizers: The torch optimisers.
 
         """
-        trained = (
-            p for optimizer in optimizers for p in list_parameters(optimizer) if p.requires_grad
-        )
-        if shapes := [tuple(p.shape) for p in trained if id(p) not in self._module.index.paths]:
-            warn(
-                "parameters_outside_model",
+        held = (p for optimizer in optimizers for p in list_parameters(optimizer))
+        self._outside = [p for p in held if id(p) not in self._module.index.paths]
+
+    def _refuse_outside_training(self) -> None:
+        trained = {id(p): p for p in self._outside if p.grad is not None}
+        self._outside = [p for p in self._outside if id(p) not in trained]
+        if shapes := [tuple(p.shape) for p in trained.values() if not _is_declared(p)]:
+            raise UnsupportedError(
                 f"attach: the optimiser trains {len(shapes)} parameters outside the model, such as "
-                f"one of the shape {shapes[0]}. They are neither averaged nor saved: to share "
-                "them, attach a module that holds them too",
+                f"one of the shape {shapes[0]}, which would be neither averaged nor saved: attach "
+                "a module that holds them too. If each client is meant to have its own, add "
+                "weir.per_machine(the_parameters)"
             )
 
     def list_active(self) -> list[Any]:
@@ -127,6 +130,7 @@ class Optimizers:
                 "CUDA graph: a replayed optimiser step calls no hook, so no round would end: "
                 "capture the forward and backward pass, and step the optimiser outside the graph"
             )
+        self._refuse_outside_training()
         if not self._schedule.is_applied:  # otherwise this step is within another
             self._prepare(optimizer is self._attached)
         if optimizer is self._attached:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from weir._join.local_decisions import FinalModel
+from weir._join.local_decisions import OwnCheckpoints
 from weir._join.optimizers import Optimizers, Schedule
 from weir._join.progress import Progress
 from weir._join.resumption import find_first_step
@@ -80,10 +80,12 @@ class Rounds:
         # The ranks of one job may save the same file.
         watches_files = options.has_other_clients and self._ranks.count == 1
         self._saved_files = SavedFiles() if watches_files else None
+        self._checkpoints = (
+            OwnCheckpoints(self._module, self._count_steps) if watches_files else None
+        )
         self.skipped_steps = SkippedSteps(options.client, connection.send_findings)
         self._kept: Any = None
         self._overlap: Any = None
-        self._final_model: FinalModel | None = None
         if options.keep is not None:
             self._kept = Kept(self._ranks, self._module, options.optimizers, options.keep)
         if options.local.get("overlap") or options.has_auto_overlap:
@@ -111,7 +113,7 @@ class Rounds:
             self._module, self.schedule, self._after_iteration, self._prepare_step
         )
         self._optimizers.attach(self._options.optimizers[0])
-        self._optimizers.warn_of_outside_parameters(self._options.optimizers)
+        self._optimizers.find_outside_parameters(self._options.optimizers)
         self.skipped_steps.watch_scalers(lambda: self._optimizers.total_steps)
         self._wait_for_round()
 
@@ -150,8 +152,19 @@ class Rounds:
 
     def check_final_model(self) -> None:
         """Runs at the script's exit."""
-        if self._final_model is not None:
-            self._final_model.warn_if_replaced(self._optimizers.total_steps)
+        if self._checkpoints is not None:
+            self._checkpoints.check_final_model()
+
+    def has_saved_own_model(self) -> bool:
+        """Runs at the exit of a script that has not called `finish`."""
+        return self._checkpoints is not None and self._checkpoints.check_unfinished()
+
+    def _count_steps(self) -> tuple[int, int]:
+        return self._optimizers.steps, self._optimizers.total_steps
+
+    def _set_training(self, is_training: bool) -> None:
+        if self._checkpoints is not None:
+            self._checkpoints.is_training = is_training
 
     def _prepare_step(self, is_counted: bool) -> None:
         """Runs before each step. An iteration's other optimisers stand where the counted one is."""
@@ -216,6 +229,7 @@ class Rounds:
 
     def _end_round(self) -> None:
         """Sends the trained model, with the name of the state that belongs to it."""
+        self._set_training(False)
         self._exchange.store_model()
         self._find_held_weights()
         if self._saved_files is not None:
@@ -255,6 +269,7 @@ class Rounds:
             )
 
     def _wait_for_round(self) -> None:
+        self._set_training(False)
         if work := self._requests.wait_for_round(declines=self.has_finished):
             self._begin_round(*work)
             return
@@ -262,8 +277,8 @@ class Rounds:
             self._saved_files.stop()
         if self._ending.slot is None:  # the remaining code would take its model for the result
             raise SystemExit
-        if self._saved_files is not None:
-            self._final_model = FinalModel(self._module, self._optimizers.total_steps)
+        if self._checkpoints is not None:
+            self._checkpoints.record_final_model()
         self._optimizers.held_weights.begin_round()
 
     def _begin_round(self, message: dict[str, Any], state: bytearray) -> None:
@@ -313,6 +328,7 @@ class Rounds:
         """Sets the random generators and the scheduled learning rate for the next steps."""
         self._exchange.begin_steps(seed)
         self.schedule.begin_round(lr)
+        self._set_training(True)
 
     def _reset_round(self) -> None:
         self._optimizers.steps = 0

@@ -13,7 +13,7 @@ from torch.optim.lr_scheduler import LRScheduler, OneCycleLR
 
 from weir._protocol.budget import RoundBudget
 from weir._protocol.checks import check
-from weir._protocol.notices import UnsupportedError, warn
+from weir._protocol.notices import UnsupportedError
 from weir._torch.optimizers import allow_early_steps, unwrap_scheduler
 
 # Schedulers such as OneCycleLR store their rates in the optimiser, where `keep` would undo an edit.
@@ -69,7 +69,7 @@ class FollowingScheduler:
         self._counters = {s: _make_counter(lengths[s], self.length) for s in by_length}
         self._parts = [part for s in lengths for part in _list_all_parts(s)]
         self._keys = set(_RATE_KEYS)  # the optimiser's settings that belong to the schedulers
-        self._has_warned = False
+        self._override = ""  # describes a rate that the script has set past its schedulers
         self._own_rates: tuple[int, list[float]] | None = None  # the script's, and their position
         if any(map(count_steps, lengths)):
             self._rewind(list(lengths))
@@ -85,15 +85,21 @@ class FollowingScheduler:
     def place(self, budget: RoundBudget, step: int) -> None:
         """Moves to a step of a round. Beyond the budget, that is the schedule's last step."""
         self._move_to(min(self.length - 1, int(budget.locate_step(step, self.length))))
+        if self._override:
+            raise UnsupportedError(
+                "follow_budget: something else changes the learning rate, which weir would undo: "
+                f"{self._override}. List all schedulers, in the order in which they step. Or pass "
+                "follow_budget={}, and set the rate from run.progress"
+            )
 
     @check
     def check_own_calls(self) -> None:
-        """Warns if the script has left other rates than the schedulers give. Call `place` next.
+        """Notes if the script has left other rates than the schedulers give, for `place` to refuse.
 
         No scheduler steps for this check. Rates that are a step ahead are compared with those that
         a plain scheduler has noted, and again when `place` passes their position.
         """
-        if self._has_warned:
+        if self._optimizer.param_groups is not self._groups:  # the script has loaded a checkpoint
             return
         latest, own_counts = self._latest, list(map(count_steps, self._counters))
         if own_counts == self._count_calls(latest.position):
@@ -132,15 +138,9 @@ class FollowingScheduler:
     def _compare_rates(self, own: list[float], replayed: list[float], position: int) -> None:
         for own_rate, rate in zip(own, replayed, strict=True):
             if not math.isclose(own_rate, rate, rel_tol=_RATE_TOLERANCE, abs_tol=1e-15):
-                self._has_warned, self._own_rates = True, None
-                warn(
-                    "rate_overridden",
-                    f"follow_budget: something else changes the learning rate, and weir undoes "
-                    f"that: at step {position} the script has {own_rate:.3g}, and weir sets "
-                    f"{rate:.3g}. List all schedulers, in the order in which they step, or else "
-                    "set the rate from run.progress",
+                self._override = (
+                    f"at step {position} the script has {own_rate:.3g}, and the schedule {rate:.3g}"
                 )
-                return
 
     def _read_rates(self) -> list[float]:
         return [float(group["lr"]) for group in self._optimizer.param_groups]
@@ -151,7 +151,7 @@ class FollowingScheduler:
         self._restore(start)
         if start.position < position:
             self._step(start.position, position)
-        self._latest = self._take_snapshot(position)
+        self._latest, self._groups = self._take_snapshot(position), self._optimizer.param_groups
         for before, after in zip(start.groups, self._latest.groups, strict=False):
             self._keys.update(key for key in before if _has_changed(before[key], after.get(key)))
 

@@ -95,11 +95,14 @@ class EvaluationWatch:
     @contextmanager
     def _observe_reads(self) -> Iterator[None]:
         self.stop()
-        with _ReadWatch(self._module.local_tensors()) as watch:
+        with _ReadWatch(self._module.local_tensors(), _find_probe(self._module).shape) as watch:
             yield
-        if not watch.has_read:
-            # Only a warning: the reads of another process, or of a CUDA graph, are invisible.
-            warn("evaluates_copy", _explain_copy("does not use the attached model"))
+        if watch.has_read:
+            return
+        if watch.has_read_copy:
+            raise UnsupportedError(_explain_copy("uses a copy in place of the attached model"))
+        # Only a warning: the reads of another process, of a trace or of a CUDA graph are invisible.
+        warn("evaluates_copy", _explain_copy("does not use the attached model"))
 
 
 def _explain_copy(what: str) -> str:
@@ -110,12 +113,13 @@ def _explain_copy(what: str) -> str:
 
 
 class _ReadWatch(TorchFunctionMode):
-    """Notes whether any operation gets the memory of some tensors."""
+    """Notes whether any operation gets the memory of some tensors, or a parameter of a shape."""
 
-    def __init__(self, tensors: list[torch.Tensor]) -> None:
+    def __init__(self, tensors: list[torch.Tensor], shape: torch.Size) -> None:
         super().__init__()
         self._storages = {t.untyped_storage().data_ptr() for t in tensors}
-        self.has_read = False
+        self._shape = shape
+        self.has_read = self.has_read_copy = False
 
     def __torch_function__(self, func: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         if is_compiling() or is_tracing():  # such code cannot be observed
@@ -133,6 +137,7 @@ class _ReadWatch(TorchFunctionMode):
             return any(map(self._holds, value))
         if not isinstance(value, torch.Tensor):
             return False
+        self.has_read_copy |= isinstance(value, torch.nn.Parameter) and value.shape == self._shape
         try:
             return to_local(value).untyped_storage().data_ptr() in self._storages
         except RuntimeError:  # it is sparse, or wraps another tensor
@@ -144,7 +149,9 @@ class EarlyCopies:
 
     def __init__(self, module: Module) -> None:
         self._copies: list[weakref.ref[torch.Tensor]] = []
+        self._has_run_copy = False
         self._find_copies(module)
+        self._hook = register_module_forward_pre_hook(self._observe_call) if self._copies else None
 
     @check
     def _find_copies(self, module: Module) -> None:
@@ -158,19 +165,33 @@ class EarlyCopies:
             if id(p) not in module.index.paths and self._has_initial_values(p)
         ]
 
+    def check_use(self) -> None:
+        """Refuses a copy that has run without the start, and warns of one that still lacks it."""
+        if self._hook is not None:
+            self._hook.remove()
+        text = (
+            "problem.start is loaded in attach, so a copy that the script has made before, such as "
+            "an EMA or DPO's reference model, lacks it. Make the copy after attach, or load the "
+            "trained model in the script, in place of problem.start. If the copy is meant to keep "
+            "its weights, add weir.per_machine(the_copy)"
+        )
+        if self._has_run_copy:
+            raise UnsupportedError(text)
+        if self._list_stale():  # it may be unused, or take the weights at its first update
+            warn("copy_lacks_start", text)
+
+    def _observe_call(self, module: torch.nn.Module, _: Any) -> None:
+        if not (is_compiling() or is_tracing()):
+            own = {id(p) for p in module.parameters(recurse=False)}
+            if any(id(reference()) in own for reference in self._copies):
+                self._has_run_copy |= any(id(copy) in own for copy in self._list_stale() or ())
+
     @check
-    def check(self) -> None:
-        """Warns of copies that the script has not refreshed before its first step."""
-        if not self._copies:
-            return
+    def _list_stale(self) -> list[torch.Tensor]:
+        if not self._copies or self._has_initial_values(self._probe):
+            return []
         copies = (copy for reference in self._copies if (copy := reference()) is not None)
-        if not self._has_initial_values(self._probe) and any(map(self._has_initial_values, copies)):
-            warn(
-                "copy_lacks_start",
-                "problem.start is loaded in attach, so a copy that the script has made before, "
-                "such as an EMA or DPO's reference model, lacks it. Make the copy after attach, "
-                "or load the trained model in the script, in place of problem.start",
-            )
+        return [c for c in copies if self._has_initial_values(c) and not _is_declared(c)]
 
     def _has_initial_values(self, tensor: torch.Tensor) -> bool:
         if torch.nn.parameter.is_lazy(tensor) or tensor.is_meta:

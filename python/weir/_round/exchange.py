@@ -56,7 +56,7 @@ class Exchange:
     def check_step(self) -> None:
         """Runs before each step."""
         if self._early_copies is not None:
-            self._early_copies.check()
+            self._early_copies.check_use()
             self._early_copies = None
 
     def show_steps(self, done: int, planned: int) -> None:

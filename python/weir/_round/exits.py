@@ -82,11 +82,12 @@ class ExitHandler:
                 )
             if self._job.has_lost_group:
                 raise UnsupportedError("finish: call run.finish() before destroy_process_group")
-            warn(
-                "finish_not_called",
-                "finish: the script has ended before the run, so a model that it has saved or "
-                "tested is its own, not the global one: call run.finish() after the training loop",
-            )
+            if not self._rounds.has_saved_own_model():
+                warn(
+                    "finish_not_called",
+                    "finish: the script has ended before the run, so a model that it has tested is "
+                    "its own, not the global one: call run.finish() after the training loop",
+                )
             self._rounds.finish_training()
         except SystemExit:  # weir has interrupted the run meanwhile
             pass
