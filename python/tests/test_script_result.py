@@ -74,7 +74,9 @@ losses = iter([2, 1, 3])
 def test_a_loaded_model_has_its_unsent_tensors_or_is_refused(tmp_path: Path, seen: int) -> None:
     before = WITH_UNSENT_TENSORS.format(seen=seen)
     between = "loader.report(val_loss=next(losses)); model.epochs += 1; model.seen[epoch] = True"
-    ended = simulate(tmp_path, before=before, between=between, after="torch.save(model.bias, 'b')")
+    slow_steps = "--set=clients.speed.unit=1000s"  # measured ones may earn a warning of transfers
+    after = "torch.save(model.bias, 'b')"
+    ended = simulate(tmp_path, slow_steps, before=before, between=between, after=after)
     assert ended.returncode == 0 and "warning" not in ended.stderr, ended.stderr
     run, model = weir.read(tmp_path / "run"), torch.nn.Linear(40, 1)
     exec(before, {"model": model, "torch": torch})

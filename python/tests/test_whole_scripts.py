@@ -46,7 +46,7 @@ def swap_in_copy(model, copy):
         (lambda model, copy: (copy.load_state_dict(model.state_dict()), copy(X)), ""),
         (lambda model, copy: deepcopy(model)(X), ""),
         (lambda model, copy: torch.compile(lambda: model(X), backend="eager")(), ""),
-        (lambda model, copy: model.traced(X), "does not use the attached"),
+        (lambda model, copy: model.traced([1, 1]), "does not use the attached"),
     ],
 )
 def test_an_evaluation_of_the_model_is_accepted(evaluate, warning):
