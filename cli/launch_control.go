@@ -49,8 +49,27 @@ func (a launchArg) changeLaunch(ctx context.Context, term console.Terminal, use 
 	})
 }
 
+// waitFlag lets one command continue a launch, and follow it.
+type waitFlag struct {
+	Wait bool `help:"Then show the progress, and fetch the results, as weir launch wait does."`
+}
+
+// followStart says what comes after a start, or does that.
+func (f waitFlag) followStart(ctx context.Context, term console.Terminal, arg launchArg) error {
+	l, err := launch.Open(arg.Dir)
+	switch {
+	case err != nil || l.Traits().Subject == launch.Site:
+		return err
+	case f.Wait:
+		return (&launchWaitCmd{launchFetchCmd: launchFetchCmd{launchArg: arg}}).Run(ctx, term)
+	}
+	_, err = fmt.Fprintf(term.Out, "next: %s\n", l.FormatCommand("wait"))
+	return err
+}
+
 type launchStartCmd struct {
 	launchArg
+	waitFlag
 	Drain *time.Duration `placeholder:"TIME" help:"Over ssh, how long pause, scale and delete wait for rounds in progress (default: the last value, at first 25s). Workers that already run keep their limit."`
 }
 
@@ -70,7 +89,7 @@ func (c *launchStartCmd) saveDrainTimeout(l *launch.Launch) error {
 
 // Run submits a launch, or continues it.
 func (c *launchStartCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
+	err := c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
 		if advice := adviseAfterFailedLaunch(l); advice != "" && l.ReadResults().IsFinal {
 			return console.Usagef("%s has failed; %s", l.Name, advice)
 		}
@@ -85,6 +104,10 @@ func (c *launchStartCmd) Run(ctx context.Context, term console.Terminal) error {
 		}
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	return c.followStart(ctx, term, c.launchArg)
 }
 
 // warnOfExcludedClients names the clients that a start has not brought back, since it leaves their workers alone.
@@ -100,8 +123,8 @@ func warnOfExcludedClients(ctx context.Context, term console.Terminal, l *launch
 		}
 	}
 	if len(excluded) > 0 {
-		fmt.Fprintf(term.Err, "weir: warning: the run still excludes %s, until the workers restart: correct the cause, and use %s and then %s\n",
-			l.AddMachineNames(words.ShortList(excluded)), l.FormatCommand("pause"), l.FormatCommand("update"))
+		fmt.Fprintf(term.Err, "weir: warning: the run still excludes %s, until the workers restart: correct the cause, and use %s\n",
+			l.AddMachineNames(words.ShortList(excluded)), l.FormatCommand("update"))
 	}
 }
 
@@ -109,11 +132,8 @@ func startLaunch(ctx context.Context, term console.Terminal, l *launch.Launch, b
 	if err := b.Start(ctx); err != nil {
 		return explainUndoneStart(l, err)
 	}
-	fmt.Fprintf(term.Out, "%s is started\n", l.Name)
-	if l.Traits().Subject != launch.Site {
-		fmt.Fprintf(term.Out, "next: %s\n", l.FormatCommand("wait"))
-	}
-	return nil
+	_, err := fmt.Fprintf(term.Out, "%s is started\n", l.Name)
+	return err
 }
 
 // explainUndoneStart says what a failed start has left. "The change is undone" would seem to mean an update before it.
@@ -397,6 +417,9 @@ func (c *launchWaitCmd) Run(ctx context.Context, term console.Terminal) error {
 		if ctx.Err() != nil {
 			fmt.Fprintf(term.Err, "weir: the results are not fetched yet: %s fetches them\n", l.FormatCommand("wait"))
 		}
+		if err == nil && l.IsFromRun && c.commandStart.IsZero() { // weir run itself deletes its launch
+			fmt.Fprintf(term.Err, "the machines keep their files of this run: %s removes them\n", l.FormatCommand("delete"))
+		}
 		return err
 	})
 }
@@ -488,7 +511,7 @@ func (c *launchDeleteCmd) Run(ctx context.Context, term console.Terminal) error 
 // deleteState removes what the cluster has of a launch.
 func (c *launchDeleteCmd) deleteState(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend) error {
 	if !c.Force {
-		if err := repeatUnverifiedFetch(ctx, term, l, b); err != nil {
+		if err := completeFetch(ctx, term, l, b); err != nil {
 			return err
 		}
 		if err := checkNothingIsLost(ctx, l, b); err != nil {
@@ -498,9 +521,11 @@ func (c *launchDeleteCmd) deleteState(ctx context.Context, term console.Terminal
 	return b.Delete(ctx, c.Force)
 }
 
-// repeatUnverifiedFetch fetches the results again if an earlier release has, since it may have left some behind.
-func repeatUnverifiedFetch(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend) error {
-	if r := l.ReadResults(); !r.IsFinal || r.IsVerified || !runfolder.PathExists(r.Dir, "") {
+// completeFetch fetches the results again if a machine did not answer the last fetch, or if a release without verified transfers
+// has made it.
+func completeFetch(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend) error {
+	r := l.ReadResults()
+	if isDoubtful := r.Missing != "" || r.IsFinal && !r.IsVerified; !isDoubtful || !runfolder.PathExists(r.Dir, "") {
 		return nil
 	}
 	if hasState, err := b.HasState(ctx); err != nil || !hasState {
@@ -511,7 +536,7 @@ func repeatUnverifiedFetch(ctx context.Context, term console.Terminal, l *launch
 		_, err = new(launchFetchCmd).fetchResultsLocked(ctx, console.Terminal{Out: term.Err, Err: term.Err}, l, b, state.Stage)
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nnothing is deleted, since an earlier release has fetched the results without verifying them: --force deletes them", err)
+		return fmt.Errorf("%w\nnothing is deleted, since the fetched results may lack some files: --force deletes the rest", err)
 	}
 	return nil
 }
@@ -531,8 +556,8 @@ func checkNothingIsLost(ctx context.Context, l *launch.Launch, b launch.Backend)
 	case l.Traits().Subject == launch.Site:
 		return console.Usagef("%s would lose its identity and its privacy accounts: add --force", l.Name)
 	case l.ReadResults().Missing != "":
-		return console.Usagef("%s has results that were not fetched: use %s when these answer, or add --force:\n%s",
-			l.Name, l.FormatCommand("wait"), l.ReadResults().Missing)
+		return console.Usagef("%s has results that were not fetched: repeat this command when these answer, or add --force:\n%s",
+			l.Name, l.ReadResults().Missing)
 	case !hasFetchedAll(l) || hasContinued(ctx, l, b):
 		return console.Usagef("%s may have results that were not fetched: use %s, or add --force", l.Name, l.FormatCommand("wait"))
 	case launch.HasWithheldFiles(results):

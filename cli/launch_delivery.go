@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"path/filepath"
 	"slices"
@@ -48,13 +49,25 @@ func settleDelivery(l *launch.Launch, incoming, out string, stage launch.Stage) 
 	return errors.Join(script.Write(incoming), record.AddLateFindings(incoming, []finding.Finding{script.Check()}))
 }
 
-// settleMachines gives a fetched run the crashes of its scripts, and the names of its machines.
+// settleMachines gives a fetched run its command, the crashes of its scripts, and the names of its machines.
 func settleMachines(l *launch.Launch, dir string) error {
 	if !l.HasClientPerSlot() {
 		return nil
 	}
+	if err := (record.Invocation{Command: l.Invocation}).Write(dir); err != nil {
+		return err
+	}
 	m := l.DescribeMachines(record.ReadHosts(dir).Scripts, time.Now())
+	if first := l.ReadResults(); first.Missing != "" && hasFetchedEnd(first.Dir) { // this fetch only adds a lost machine's logs
+		m.Seconds = cmp.Or(record.ReadHosts(first.Dir).Seconds, m.Seconds)
+	}
 	return errors.Join(m.Write(dir), record.AddLateFindings(dir, m.ListCrashes()), record.AmendFindings(dir, m.Names.ReplaceInFinding))
+}
+
+// hasFetchedEnd reports whether a folder has the result of a prepared script.
+func hasFetchedEnd(runDir string) bool {
+	script, isDecided := delivery.Read(runDir)
+	return isDecided && script.IsWhole()
 }
 
 // checkDeliveredStatus returns an error if a fetched run has ended without the result of its prepared script.

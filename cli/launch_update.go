@@ -19,13 +19,14 @@ import (
 
 type launchUpdateCmd struct {
 	launchArg
+	waitFlag
 	Set   []string `sep:"none" placeholder:"KEY=VALUE" help:"Change local.lr, or a key of the section stop, also of a finished run. May be repeated."`
 	Image string   `placeholder:"IMAGE" help:"On Kubernetes, continue with this image, such as one with a newer weir."`
 }
 
 func (launchUpdateCmd) Help() string {
-	return `The run keeps its model, its clients' states, the files that its trainers have written, and its config except for --set. The
-results so far are fetched first, and code.json records the version after which the code changed.
+	return `The run keeps its model, its clients' states, the files that its trainers have written, and its config except for --set. A run
+that trains is paused, and the results so far are fetched first. code.json records the version after which the code changed.
 
 A script that calls weir.join has rates of its own. They are multiplied by the new local.lr over the run's first one, which is 0.05
 by default: local.lr=0.025 then halves them.
@@ -38,7 +39,7 @@ Examples:
 
 // Run continues a run with the present files of its project.
 func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error {
-	return c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
+	err := c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
 		cfg, err := c.loadConfig(l)
 		if err != nil {
 			return err
@@ -84,6 +85,10 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 		warnOfIgnoredKeys(term, l, cfg)
 		return startLaunch(ctx, term, l, b)
 	})
+	if err != nil {
+		return err
+	}
+	return c.followStart(ctx, term, c.launchArg)
 }
 
 // recordUpdatedCode records the code that an update has sent, and says how it differs from the launch's last code.
@@ -117,17 +122,23 @@ func (c *launchUpdateCmd) loadConfig(l *launch.Launch) (config.Config, error) {
 	return cfg, cfg.CheckResumedStop(before.Shared())
 }
 
-// fetchBeforeUpdate returns the folder with the results so far of a run that does not train. If its nodes still
+// fetchBeforeUpdate pauses a run that trains, and returns the folder with its results so far. If its nodes still
 // run, it also returns the first version that they cannot reach.
 func fetchBeforeUpdate(
 	ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend,
 ) (results string, minVersion uint64, err error) {
 	state, err := b.Observe(ctx)
+	if err == nil && state.Stage == launch.Running {
+		fmt.Fprintf(term.Err, "weir: pausing %s for the update\n", l.Name)
+		if err = b.Pause(ctx); err == nil {
+			state, err = b.Observe(ctx)
+		}
+	}
 	if err != nil {
 		return "", 0, err
 	}
 	if state.Stage == launch.Running {
-		return "", 0, console.Usagef("%s is running: first use %s", l.Name, l.FormatCommand("pause"))
+		return "", 0, console.Usagef("%s is still ending its work: repeat this command", l.Name)
 	}
 	if s := state.Status; s != nil && s.Stopped == "" { // their tables lag behind, and they may yet close the open window
 		minVersion = s.Version + 2

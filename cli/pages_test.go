@@ -52,7 +52,7 @@ var others = []other{
 	{`weir run .* python (\w+_loop|with_\w+)\.py`, "test_a_script_runs_alone_and_with_weir", "in the full tier, with fewer steps"},
 	{`weir run --ddp --simulate .*`, "test_a_simulation_compares_local_steps_on_a_thin_link_with_ddp", "with a thinner link"},
 	{
-		`weir run --ddp --hosts .*|weir launch start launches/train-1 && .*`,
+		`weir run --ddp --hosts .*|weir launch start launches/train-1 --wait`,
 		"test_a_failed_job_resumes_from_the_files_of_rank_0", "on two machines that are folders",
 	},
 	{`weir run --simulate .*`, "test_the_starter_runs_on_simulated_machines", "with two machines"},

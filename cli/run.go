@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -8,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/alecthomas/kong"
 
 	"weir/cli/console"
 	"weir/config"
@@ -29,6 +32,8 @@ type runCmd struct {
 	GPUs      int       `name:"gpus" placeholder:"N" help:"GPUs that a machine's slots share (default: one for each slot). With --ddp, the ranks of each machine."`
 	Port      int       `placeholder:"N" help:"The first of four ports in a row for each node (default: 7001, 4222, 6222 and 8080, or free ones from 24000 on)."`
 	shellFlags
+
+	invocation string // for the record of the run
 }
 
 func (runCmd) Help() string {
@@ -52,7 +57,8 @@ Examples:
 }
 
 // Run trains a prepared script on several machines, real or simulated.
-func (c *runCmd) Run(ctx context.Context, term console.Terminal) error {
+func (c *runCmd) Run(ctx context.Context, term console.Terminal, parsed *kong.Context) error {
+	c.invocation = formatInvocation(parsed.Args)
 	if len(c.Command) > 0 && c.Command[0] == "--" {
 		c.Command = c.Command[1:]
 	}
@@ -69,7 +75,7 @@ func (c *runCmd) Run(ctx context.Context, term console.Terminal) error {
 	case isSimulated && hasMachineFlags:
 		return console.Usagef("--copy, --setup, --env, --secret, --gpus and --port are for real machines: a simulation uses this shell")
 	}
-	if err := c.checkDDP(); err != nil {
+	if err := cmp.Or(c.checkDDP(), c.checkScriptExists()); err != nil {
 		return err
 	}
 	if entries, _ := os.ReadDir(c.Out); len(entries) > 0 { // a missing folder has none

@@ -137,8 +137,7 @@ func (r simulatedDDP) printComparison(out string, baseline alone.Outcome, writte
 	lines := append(alone.CompareWithDDP(baseline, newDDPOutcome(loaded, "local steps", written)),
 		"Both times are simulated for the same steps. They leave out the start, the validations and the script's own collectives.",
 		"weir does not see the script's loss: compare these lines, or "+filepath.Join(out, alone.LogFile)+" with trainers/0.log.")
-	_, err = io.WriteString(r.term.Out, strings.Join(lines, "\n")+"\n")
-	return err
+	return r.publishComparison(r.term.Out, out, lines, "")
 }
 
 // printDDP says how a script for torchrun has trained.
@@ -182,7 +181,7 @@ func explainFailedJob(l *launch.Launch, out string, loaded *record.Loaded, cause
 	}
 	return fmt.Errorf("%s\nthe script's files so far are in %s, in a folder for each machine. %s starts the script again, with the "+
 		"first machine's files on all; %s also sends your edits", launch.MaskLines(why), filepath.Join(out, "files"),
-		l.FormatCommand("start"), l.FormatCommand("update"))
+		l.FormatCommand("start")+" --wait", l.FormatCommand("update")+" --wait")
 }
 
 type stepRanksCmd struct {

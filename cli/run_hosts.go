@@ -55,9 +55,8 @@ func (r hostedRun) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	wait := l.FormatCommand("wait")
-	fmt.Fprintf(r.term.Err, "%s is started. From another terminal, in this folder:\n  pause          %s\n  resume         %s && %s\n",
-		l.Name, l.FormatCommand("pause"), l.FormatCommand("start"), wait)
+	fmt.Fprintf(r.term.Err, "%s is started. From another terminal, in this folder:\n  pause          %s\n  resume         %s --wait\n",
+		l.Name, l.FormatCommand("pause"), l.FormatCommand("start"))
 	if !r.DDP {
 		fmt.Fprintf(r.term.Err, "  add a machine  %s --add HOST\n", l.FormatCommand("scale"))
 	}
@@ -159,13 +158,14 @@ func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error
 	if err != nil {
 		return "", "", errors.Join(err, r.removeUnstartedLaunch(ctx, dir))
 	}
-	return dir, out, recordOut(dir, out)
+	return dir, out, recordOut(dir, out, r.invocation)
 }
 
 // recordOut lets a later weir launch wait write the folder that this command would have.
-func recordOut(dir, out string) error {
+func recordOut(dir, out, invocation string) error {
 	l, err := launch.Open(dir)
 	if err == nil {
+		l.Invocation = invocation
 		l.Out, err = filepath.Abs(out)
 	}
 	if err != nil {
@@ -288,6 +288,6 @@ func (r hostedRun) printComparison(
 	if finding.Set(loaded.Summary.ListFindings()).Has(finding.AbsentSites) {
 		run.Name += ", not all throughout"
 	}
-	_, err = io.WriteString(r.term.Out, strings.Join(alone.Compare(loaded, baseline, run), "\n")+"\n")
-	return err
+	lines := alone.Compare(loaded, baseline, run)
+	return r.publishComparison(r.term.Out, out, lines, lines[len(lines)-1])
 }

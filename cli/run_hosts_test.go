@@ -11,7 +11,7 @@ func TestAWaitAfterAnInterruptWritesTheFolderOfWeirRun(t *testing.T) {
 	l, out := &launch.Launch{Dir: t.TempDir(), Spec: launch.Spec{Name: "train-6"}}, filepath.Join(t.TempDir(), "runs", "train-6")
 	err := l.Save()
 	if err == nil {
-		err = recordOut(l.Dir, out)
+		err = recordOut(l.Dir, out, "weir run")
 	}
 	if l, _ = launch.Open(l.Dir); err != nil {
 		t.Fatal(err)

@@ -89,7 +89,10 @@ func (r simulatedRun) runSimulation(ctx context.Context, sections runSections) (
 	if err != nil {
 		return "", err
 	}
-	return out, (&simCmd{Config: path, Set: r.Set, Out: out, showsOneScript: true}).Run(ctx, r.term)
+	if err := (&simCmd{Config: path, Set: r.Set, Out: out, showsOneScript: true}).Run(ctx, r.term); err != nil {
+		return out, err
+	}
+	return out, recordInvocation(out, record.Invocation{Command: r.invocation})
 }
 
 // describeMachines returns the sections for machines whose steps take the given multiples of a time.
@@ -307,6 +310,6 @@ func (r simulatedRun) printComparison(out string, step time.Duration, baseline a
 		note = "The time alone is measured, and the run's is simulated. Both leave out the start and the setup."
 	}
 	baseline.Name, baseline.TotalSeconds, baseline.TrainingSeconds = "the fastest alone", 0, fastest*baseline.TrainingSeconds
-	_, err = io.WriteString(r.term.Out, strings.Join(append(alone.Compare(loaded, baseline, run), note), "\n")+"\n")
-	return err
+	lines := alone.Compare(loaded, baseline, run)
+	return r.publishComparison(r.term.Out, out, append(lines, note), lines[len(lines)-1])
 }

@@ -75,7 +75,9 @@ func (c *runsCmd) Run(ctx context.Context, term console.Terminal) error {
 		if err != nil {
 			return err
 		}
-		r.Began = config.ModTime()
+		if r.Began.IsZero() { // a simulation has no clocks, and is never fetched
+			r.Began = config.ModTime()
+		}
 		runs = append(runs, r)
 	}
 	slices.SortStableFunc(runs, func(a, b runListing) int { return a.Began.Compare(b.Began) })
@@ -153,6 +155,9 @@ func (c *runsCmd) listServiceRuns(ctx context.Context, term console.Terminal) er
 func readRunListing(dir string) (runListing, error) {
 	s, ended, err := record.ReadSummary(dir)
 	r := runListing{Dir: dir, Kind: s.Kind, Versions: s.Versions, Seconds: s.VirtualSeconds, StoppedBy: s.StoppedBy}
+	if len(s.Clocks) > 0 {
+		r.Began = slices.MinFunc(s.Clocks, func(a, b record.Clock) int { return a.Start.Compare(b.Start) }).Start.Local()
+	}
 	if text, missing := os.ReadFile(filepath.Join(dir, record.ConfigFile)); missing == nil && ended {
 		r.IsEmulated = (&record.Loaded{Dir: dir, Summary: s, Config: text}).HasEmulatedTimes()
 	}

@@ -46,7 +46,7 @@ func DescribeCostlyIncidents(l *record.Loaded) (phrases []string) {
 	for _, i := range incidents {
 		seconds, work := i.measureSpan(l.Versions)
 		if cost := seconds - work*calmSeconds/calmWork; cost >= max(minIncidentSeconds, minIncidentShare*runSeconds) {
-			phrases = append(phrases, fmt.Sprintf("about %s, or %s of the run, between %s (%s)",
+			phrases = append(phrases, fmt.Sprintf("about %s, or %s of the training, between %s (%s)",
 				chart.Time(cost), chart.Percent(cost/runSeconds), i.describeSpan(l), i.event.Describe()))
 		}
 	}

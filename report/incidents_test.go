@@ -19,10 +19,10 @@ func TestOnlyACostlyIncidentIsNamed(t *testing.T) {
 		laterSamples uint64  // of each version from then on; the earlier ones have 100
 		want         string
 	}{
-		"a hang":                  {hang, 50, 100, "about 50 s, or 33% of the run, between versions 20 and 21 (alarm: hangs)"},
+		"a hang":                  {hang, 50, 100, "about 50 s, or 33% of the training, between versions 20 and 21 (alarm: hangs)"},
 		"a hang without a cost":   {hang, 0, 100, ""},
 		"a stall without a cause": {nil, 50, 100, ""},
-		"a fast worker is lost":   {lost, 0, 50, "about 40 s, or 40% of the run, between versions 20 and 100 (worker lost: a)"},
+		"a fast worker is lost":   {lost, 0, 50, "about 40 s, or 40% of the training, between versions 20 and 100 (worker lost: a)"},
 		"a slow worker is lost":   {lost, 0, 95, ""},
 		"the accuracy falls":      {[]record.Event{{Time: 30, Kind: record.AlarmRaised, Text: "accuracy fell"}}, 50, 100, ""},
 	} {

@@ -82,6 +82,9 @@ func describeSavedBytes(verb string, sent, dense uint64) string {
 	if sent == 0 || dense == 0 {
 		return ""
 	}
+	if sent >= dense {
+		return fmt.Sprintf("%s %s, which is as much as without compression.", verb, chart.Size(float64(sent)))
+	}
 	return fmt.Sprintf("%s %s in place of %s: %s times fewer bytes.",
 		verb, chart.Size(float64(sent)), chart.Size(float64(dense)), chart.Number(float64(dense)/float64(sent)))
 }

@@ -122,10 +122,17 @@ func reproduceSection(l loadedRun) section {
 	if s.Kind == "sim" && s.ModelDigest != "" && len(l.Code.Revisions) < 2 {
 		note = "With the same binary and code, this command reproduces the model bit for bit: digest " + s.ModelDigest + "."
 	}
+	if typed := record.ReadInvocation(l.Dir).Command; typed != "" {
+		command, note = typed, "Run it in the script's folder. The values of --setup and --env are left out."
+	}
+	config := panel{Title: "Config", Code: string(l.Config), Wide: true}
+	if IsPrepared(l.Loaded) {
+		config.Note = "The script has its own optimiser, rate and batches. Those of the section local are not used."
+	}
 	return section{
 		ID: "reproduce", Title: "Reproducing the run",
 		Panels: []panel{
-			{Title: "Command", Code: command, Note: note, Wide: true}, codePanel(l), {Title: "Config", Code: string(l.Config), Wide: true},
+			{Title: "Command", Code: command, Note: note, Wide: true}, codePanel(l), config,
 		},
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"weir/internal/ending"
 	"weir/internal/hostnames"
@@ -16,12 +17,13 @@ import (
 type scriptPage struct {
 	run       loadedRun
 	machines  record.Hosts
+	command   record.Invocation
 	positions map[uint64]float64 // of the versions, in epochs if the script has them, and else in steps
 }
 
 // newScriptPage returns false if the record does not place every version on the script's timeline.
 func newScriptPage(l loadedRun) (p scriptPage, isPossible bool) {
-	p = scriptPage{run: l, machines: record.ReadHosts(l.Dir), positions: map[uint64]float64{}}
+	p = scriptPage{run: l, machines: record.ReadHosts(l.Dir), command: record.ReadInvocation(l.Dir), positions: map[uint64]float64{}}
 	for version, step := range l.LocateVersions() {
 		p.positions[version] = float64(step) / float64(max(1, l.Summary.EpochSteps))
 	}
@@ -48,8 +50,8 @@ func (p scriptPage) adapt(usual page) page {
 	if usual.Alert = p.chooseAlert(usual.Alert); len(p.run.Summary.Warnings) > 1 || p.run.endingAlert() != nil {
 		warnings = listWarnings(p.run)
 	}
-	sections := nonEmptySections(p.learningSection(), warnings, phasesSection(p.machines), p.gainSection(), crashesSection(p.machines),
-		p.eventsSection())
+	sections := nonEmptySections(p.learningSection(), warnings, p.comparisonSection(), phasesSection(p.machines), p.gainSection(),
+		crashesSection(p.machines), p.eventsSection())
 	for _, s := range usual.Sections {
 		if p.keepsSection(s.ID) {
 			sections = append(sections, s.foldAway())
@@ -109,6 +111,9 @@ func (p scriptPage) describeResult() (sentences []string) {
 	} else {
 		sentences = append(sentences, fmt.Sprintf("The script took %s, and reported no metric.", plural(s.Steps, "step")))
 	}
+	if p.command.Verdict != "" { // it is measured, and may contradict the estimate
+		return append(sentences, p.command.Verdict)
+	}
 	if g := s.Gain; g != nil {
 		sentences = append(sentences, "Its training was "+g.Describe()+", and "+g.DescribeMoreMachines()+
 			". Only weir run --compare measures the time to the same loss.")
@@ -125,7 +130,7 @@ func (p scriptPage) listFigures() (figures []labelledValue) {
 		figures = append(figures, labelledValue{clock, chart.Time(s.VirtualSeconds), "from the first round to the last"})
 	}
 	figures = append(figures, labelledValue{"Steps", chart.Count(s.Steps), "of the script alone, in " + plural(s.Versions, "round")})
-	if s.Gain != nil {
+	if s.Gain != nil && p.command.Verdict == "" {
 		figures = append(figures, labelledValue{"Estimated gain", fmt.Sprintf("%.1f", s.Gain.SpeedUp), "without loading and validation"})
 	}
 	return append(figures, labelledValue{"Traffic", chart.Size(float64(s.Bytes.Up + s.Bytes.Down)), "up and down, of all machines"})
@@ -162,6 +167,15 @@ func (p scriptPage) learningSection() section {
 		}
 	}
 	return s
+}
+
+// comparisonSection shows what --compare has printed.
+func (p scriptPage) comparisonSection() section {
+	if p.command.Comparison == nil {
+		return section{}
+	}
+	text := strings.TrimPrefix(strings.Join(p.command.Comparison, "\n"), "\n")
+	return section{ID: "comparison", Title: "Comparison", Panels: []panel{{Code: text, Wide: true}}}
 }
 
 // gainSection shows what the machines have added to the fastest one.

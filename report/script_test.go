@@ -90,3 +90,22 @@ func TestAScriptsPageHasAllMachinesAndOnlyItsSections(t *testing.T) {
 		t.Error("the page of a paused run does not say how to resume it")
 	}
 }
+
+func TestAScriptsPageHasItsCommandAndTheVerdictOfItsComparison(t *testing.T) {
+	l := prepareRun(t)
+	l.Summary.Gain = &record.Gain{SpeedUp: 1.8, DoubledSpeedUp: 2}
+	const command, verdict = "weir run --hosts a,b --compare -- python train.py", "The machines did not pay."
+	must(t, record.Invocation{Command: command, Comparison: []string{"", "a table", verdict}, Verdict: verdict}.Write(l.Dir))
+	c, err := Compare([]*record.Loaded{l}, nil)
+	must(t, err)
+	p, code := singleRunPage(loadedRun{l}, c), map[string]string{}
+	for _, s := range p.Sections {
+		code[s.ID] = s.Panels[0].Code
+	}
+	if code["reproduce"] != command || code["comparison"] != "a table\n"+verdict {
+		t.Errorf("the page has %q", code)
+	}
+	if lede := strings.Join(p.Lede, " "); !strings.Contains(lede, verdict) || strings.Contains(lede, "estimated") {
+		t.Errorf("the page begins with %q", lede)
+	}
+}

@@ -35,6 +35,7 @@ func TestTheMachinesPayOnlyWithTimeAndResult(t *testing.T) {
 		{accuracy, none, baseline, outcome(50, 55, 0.54), "but its best loss is 10.0% worse"}, // the script alone has gained nothing
 		{accuracy, none, baseline, outcome(50, 55, 0.618), "The machines paid: the run took 50% of the time for the whole command, and its best loss is 3.0% better"},
 		{loss, none, baseline, outcome(50, 220, 0.4), "did not pay: the run took 200%"}, // the start counts
+		{loss, none, baseline, outcome(50, 105, 0.5), "did not clearly pay: the run took 95%"},
 		{loss, none, baseline, outcome(50, 220), "The loss is not compared"},
 		{loss, none, baseline, outcome(50, 55), "paid if those lines show the same result"},
 	} {

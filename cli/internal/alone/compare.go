@@ -19,7 +19,9 @@ const (
 	// minFallShare is the share of the script's own fall in loss from which a run has the same result.
 	minFallShare = 0.9
 	// maxMetricLoss takes its place where no fall is known. Two seeds of one script differ by about that.
-	maxMetricLoss   = 0.02
+	maxMetricLoss = 0.02
+	// maxPayingShare is the share of the script's time up to which a run is clearly sooner. Two runs differ by up to a tenth.
+	maxPayingShare  = 0.9
 	shownLines      = 3
 	shownErrorLines = 12
 )
@@ -157,6 +159,9 @@ func describeVerdict(m metric, initialLoss float64, baseline, run Outcome) strin
 		return "The machines did not pay: " + took + ". See docs/one-script.md#when-it-pays."
 	case baseline.log == "":
 		return "Alone, the script's result is not known: " + took + ". --compare runs the script too."
+	case share > maxPayingShare:
+		return "The machines did not clearly pay: " + strings.TrimSuffix(took+", and "+result, ", and ") +
+			". The times of two runs can differ by as much."
 	case result == "":
 		return "The machines paid if those lines show the same result: " + took + ". To compare metrics, validate in the script: " +
 			"with loader.report, or with a trainer's validation data."

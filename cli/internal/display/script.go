@@ -41,17 +41,20 @@ func formatPosition(step, steps uint64, outlook *replica.Outlook, isValidating b
 	return text
 }
 
-// formatScriptMetric returns the script's first metric, or before its first validation the training loss.
-func formatScriptMetric(metric func(name string) (float64, bool), main []string, trainLoss float64) string {
+// formatScriptMetric returns the training loss, and the first metric of the newest validation.
+func formatScriptMetric(metric func(name string) (float64, bool), main []string, trainLoss float64) (text string) {
+	if !math.IsNaN(trainLoss) {
+		text = "  training loss " + console.FormatNumber(trainLoss)
+	}
 	for _, name := range main {
 		if value, isMeasured := metric(name); isMeasured {
-			return "  " + ReplaceUnprintable(name) + " " + console.FormatNumber(value)
+			if name == "loss" {
+				name = "validation loss"
+			}
+			return text + "  " + ReplaceUnprintable(name) + " " + console.FormatNumber(value)
 		}
 	}
-	if math.IsNaN(trainLoss) {
-		return ""
-	}
-	return "  training loss " + console.FormatNumber(trainLoss)
+	return text
 }
 
 func formatGain(s replica.Spending) string {

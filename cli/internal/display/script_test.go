@@ -34,7 +34,7 @@ func TestProgressOfAScript(t *testing.T) {
 		"[#-----------] 12%  epoch 1/4  step 50/400  training loss 0.7  11m40s and 4 validations left | training: gpu1, gpu2": running(
 			40, replica.Outlook{RoundEnd: 61, Validations: 4},
 			phase.Status{Name: phase.Training, Done: 4, Planned: 10}, phase.Status{Name: phase.Waiting, Done: 6, Planned: 10}),
-		"[######------] 50%  epoch 2/4  step 200/400  val_loss 0.5  11m10s left | validating: gpu1, gpu2 (30s)": validating,
+		"[######------] 50%  epoch 2/4  step 200/400  training loss 0.7  val_loss 0.5  11m10s left | validating: gpu1, gpu2 (30s)": validating,
 		"[######------] 50%  epoch 3/4  step 200/400  training loss 0.7  6m42s left | stalled: gpu1 (45s)  absent: gpu2 (40s)": running(
 			200, replica.Outlook{Validations: 2}, phase.Status{Name: phase.Stalled, Seconds: 45, ValidationSeconds: 1}),
 		"[############] 100%  epoch 4/4  step 400/400  training loss 0.7  1m30s left | validating: gpu1, gpu2 (30s)": running(

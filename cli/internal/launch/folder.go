@@ -124,6 +124,8 @@ type Launch struct {
 	RecordsExits bool `json:",omitzero"`
 	// Out is the absolute folder that weir run has chosen for the results.
 	Out string `json:",omitempty"`
+	// Invocation is that command, for the record of its run.
+	Invocation string `json:",omitempty"`
 
 	// CommandStart is when the command that has made the launch began, if it is this one.
 	CommandStart time.Time `json:"-"`
