@@ -13,7 +13,7 @@ from torch.optim.lr_scheduler import LRScheduler, OneCycleLR
 
 from weir._protocol.budget import RoundBudget
 from weir._protocol.checks import check
-from weir._protocol.notices import UnsupportedError
+from weir._protocol.notices import UnsupportedError, warn
 from weir._torch.optimizers import allow_early_steps, unwrap_scheduler
 
 # Schedulers such as OneCycleLR store their rates in the optimiser, where `keep` would undo an edit.
@@ -69,6 +69,7 @@ class FollowingScheduler:
         self._counters = {s: _make_counter(lengths[s], self.length) for s in by_length}
         self._parts = [part for s in lengths for part in _list_all_parts(s)]
         self._keys = set(_RATE_KEYS)  # the optimiser's settings that belong to the schedulers
+        self._has_warned = False
         self._override = ""  # describes a rate that the script has set past its schedulers
         self._own_rates: tuple[int, list[float]] | None = None  # the script's, and their position
         if any(map(count_steps, lengths)):
@@ -86,11 +87,7 @@ class FollowingScheduler:
         """Moves to a step of a round. Beyond the budget, that is the schedule's last step."""
         self._move_to(min(self.length - 1, int(budget.locate_step(step, self.length))))
         if self._override:
-            raise UnsupportedError(
-                "follow_budget: something else changes the learning rate, which weir would undo: "
-                f"{self._override}. List all schedulers, in the order in which they step. Or pass "
-                "follow_budget={}, and set the rate from run.progress"
-            )
+            raise UnsupportedError(self._override)
 
     @check
     def check_own_calls(self) -> None:
@@ -104,11 +101,12 @@ class FollowingScheduler:
         latest, own_counts = self._latest, list(map(count_steps, self._counters))
         if own_counts == self._count_calls(latest.position):
             rates = [float(group["lr"]) for group in latest.groups]
-            self._compare_rates(self._read_rates(), rates, latest.position)
+            self._override = _compare_rates(self._read_rates(), rates, latest.position)
         elif own_counts == self._count_calls(latest.position + 1):
             self._own_rates = position, own = latest.position + 1, self._read_rates()
             if [type(part).step for part in self._parts] == [LRScheduler.step]:
-                self._compare_rates(own, list(map(float, self._parts[0]._last_lr)), position)
+                rates = list(map(float, self._parts[0]._last_lr))
+                self._override = _compare_rates(own, rates, position)
 
     def step_through_warm_up(self) -> int:
         """Returns the position at which the rate stops rising, unless that scales with `length`.
@@ -133,14 +131,12 @@ class FollowingScheduler:
     def _check_replayed_rates(self, position: int) -> None:
         if self._own_rates is not None and self._own_rates[0] == position:
             own, self._own_rates = self._own_rates[1], None
-            self._compare_rates(own, self._read_rates(), position)
-
-    def _compare_rates(self, own: list[float], replayed: list[float], position: int) -> None:
-        for own_rate, rate in zip(own, replayed, strict=True):
-            if not math.isclose(own_rate, rate, rel_tol=_RATE_TOLERANCE, abs_tol=1e-15):
-                self._override = (
-                    f"at step {position} the script has {own_rate:.3g}, and the schedule {rate:.3g}"
-                )
+            text = _compare_rates(own, self._read_rates(), position)
+            if all(map(_is_repeatable, self._parts)):
+                self._override = self._override or text
+            elif text and not self._has_warned:
+                self._has_warned = True
+                warn("rate_overridden", text)
 
     def _read_rates(self) -> list[float]:
         return [float(group["lr"]) for group in self._optimizer.param_groups]
@@ -266,6 +262,25 @@ def count_steps(scheduler: Any) -> int:
     """
     counters = (p.last_epoch for p in _list_parts(scheduler) if hasattr(p, "last_epoch"))
     return max(0, int(next(counters, 0)))
+
+
+def _compare_rates(own: list[float], scheduled: list[float], position: int) -> str:
+    """Describes the first difference, if there is one."""
+    for own_rate, rate in zip(own, scheduled, strict=True):
+        if not math.isclose(own_rate, rate, rel_tol=_RATE_TOLERANCE, abs_tol=1e-15):
+            return (
+                "follow_budget: something else changes the learning rate, which weir would undo: "
+                f"at step {position} the script has {own_rate:.3g}, and the schedule {rate:.3g}. "
+                "List all schedulers, in the order in which they step. Or pass follow_budget={}, "
+                "and set the rate from run.progress"
+            )
+    return ""
+
+
+def _is_repeatable(scheduler: Any) -> bool:
+    """Returns whether a scheduler runs none of the script's code, which may draw random numbers."""
+    has_function = any(getattr(scheduler, n, None) for n in ("lr_lambdas", "_scale_fn_custom"))
+    return type(scheduler).__module__ == LRScheduler.__module__ and not has_function
 
 
 def _list_parts(scheduler: Any) -> Iterator[Any]:
