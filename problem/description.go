@@ -289,10 +289,11 @@ func (d *Description) MeasureNames() string {
 func (d *Description) Digest() string {
 	shared := *d
 	shared.Data, shared.Content, shared.Warnings, shared.Choices = "", "", nil, nil
-	shared.Unweighted = false                                                      // equal weights are the same problem, whether declared or assumed
-	shared.Saved, shared.Order, shared.HFConfig, shared.Unsaved = nil, nil, "", "" // the form of the model file does not affect training
-	shared.Partition, shared.ClientNames, shared.CodeDigest = "", nil, ""          // sites may have programs of their own
+	shared.Unweighted = false                                             // equal weights are the same problem, whether declared or assumed
+	shared.Saved, shared.Order, shared.HFConfig = nil, nil, ""            // the form of the model file does not affect training
+	shared.Partition, shared.ClientNames, shared.CodeDigest = "", nil, "" // sites may have programs of their own
 	shared.FrozenDigest, shared.OpenMetrics, shared.HasLooseDirections, shared.DataSample = "", false, false, nil
+	shared.Unsaved = "" // it differs with the precision of the frozen tensors
 	if d.OpenMetrics {
 		shared.Measures = nil
 	}
