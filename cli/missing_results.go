@@ -43,10 +43,12 @@ func checkWholeResult(l *record.Loaded, script delivery.Script) error {
 }
 
 // isMissingForAll reports whether a finding says that the run's own model, or the one that its config asks for, is missing.
-// The refusal of a minority is what the norm bound is for.
+// So is the checkpoint of a script that has saved a machine's own model. The refusal of a minority
+// is what the norm bound is for.
 func isMissingForAll(f finding.Finding) bool {
 	percent, _ := f.Evidence["percent"].(float64)
-	return f.Kind == finding.MissingModels || f.Kind == finding.UnknownMetric || f.Kind == finding.MostlyRefused && percent >= 50
+	return f.Kind == "trainer:own_model" || f.Kind == finding.MissingModels || f.Kind == finding.UnknownMetric ||
+		f.Kind == finding.MostlyRefused && percent >= 50
 }
 
 // checkWholeLocalResult is checkWholeResult for weir up, which delivers no script. Any prepared one that has ended well will do.

@@ -36,6 +36,10 @@ type ScriptEnding struct {
 type ScriptResult struct {
 	// IsComplete says that the script has seen every validation, and has kept what it knew of them.
 	IsComplete bool `json:"complete"`
+	// Judges says that the script validates or saves within its loop, so that a missed validation may change its result.
+	Judges bool `json:"judges,omitzero"`
+	// HasOverwritten says that such a script has saved a model after it had become incomplete.
+	HasOverwritten bool `json:"overwritten,omitzero"`
 	// ValidationSeconds is the time of the last validation, which no round reports.
 	ValidationSeconds float64 `json:"validation_seconds,omitzero"`
 	// Final has the metrics that the script has measured after its training.

@@ -23,6 +23,7 @@ def site(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
         client=0,
         welcome={"kind": request.param},
         record_end=ends.update,
+        record_save=lambda: None,
         ends=ends,
     )
 

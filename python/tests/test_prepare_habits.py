@@ -138,11 +138,12 @@ def train(batch, noise=0):
 """
 
 
-def simulate(folder, source, **problem):
+def simulate(folder, source, clients=None, **problem):
     """Returns how a script has ended on two machines, and the kinds of the run's findings."""
     (folder / "t.py").write_text(START + source)
     problem = {"kind": "program", "command": [sys.executable, "t.py"], "prepared": True} | problem
-    (folder / "t.yaml").write_text(json.dumps({"problem": problem, "clients": {"count": 2}}))
+    config = {"problem": problem, "clients": clients or {"count": 2}}
+    (folder / "t.yaml").write_text(json.dumps(config))
     ended = run_weir(folder, "sim", "t.yaml", "--out=run")
     summary = json.loads((folder / "run/summary.json").read_text()) if not ended.returncode else {}
     return ended, [f["kind"].removeprefix("trainer:") for f in summary.get("findings", [])]

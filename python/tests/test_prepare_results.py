@@ -314,3 +314,38 @@ def test_a_finished_lightning_trainer_trains_for_longer(tmp_path):
         (tmp_path / "run").rename(tmp_path / f"run-{epochs}")
     expected = [[epoch, 60 * (epoch + 1), 0.025 / 2**epoch] for epoch in range(4)]
     assert np.loadtxt(tmp_path / "seen-0").tolist() == expected
+
+
+LATE_SAVE = """
+loader = weir.prepare(model, optimizer, loader)
+for epoch in loader.epochs(3):
+    for batch in loader:
+        train(batch)
+        if epoch == 2:
+            with open("last.pt", "wb") as file:
+                torch.save(model.state_dict(), file)
+"""
+
+
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_a_late_save_within_a_round_fails_unless_it_is_replaced(tmp_path, is_replaced):
+    after = "torch.save(model.state_dict(), 'last.pt')" * is_replaced
+    ended, kinds = simulate(tmp_path, LATE_SAVE + after)
+    assert ended.returncode == (not is_replaced) and not kinds, ended.stderr
+    assert ("saves last.pt" in ended.stdout + ended.stderr) != is_replaced
+    assert weir.read(tmp_path / "run").summary["steps"] == 180
+
+
+@pytest.mark.parametrize("in_loop", ["pass", "model.eval()"])
+def test_a_late_machine_that_overwrites_a_chosen_model_fails_the_run(tmp_path, in_loop):
+    source = f"""
+loader = weir.prepare(model, optimizer, loader)
+for epoch in loader.epochs(6):
+    for batch in loader:
+        train(batch, noise=1)
+    {in_loop}
+torch.save(model.state_dict(), "best.pt")
+"""
+    ended, _ = simulate(tmp_path, source, clients={"count": 1, "arrivals": [150]})
+    assert "disturbed" in (tmp_path / "run/summary.json").read_text(), ended.stderr
+    assert ended.returncode == (in_loop != "pass") == ("load_into" in ended.stderr), ended.stderr

@@ -170,6 +170,6 @@ def test_a_script_that_is_left_in_an_epoch_has_missed_validations(tmp_path, monk
     monkeypatch.setenv("PATH", f"{lab}/bin:{os.environ['PATH']}")
     flags = ["--hosts=a,b", f"--port={random.randrange(24000, 28000, 4)}", "--out=run"]
     ended = run_weir(project, "run", *flags, "--", sys.executable, "train.py", str(notes), absence)
-    assert ended.returncode == 0, ended.stderr
+    assert ended.returncode == 1 and "may not be its best" in ended.stderr, ended.stderr
     delivery = json.loads((project / "run/delivery.json").read_text())
     assert delivery["machine"] == "b" and not delivery["complete"]

@@ -223,7 +223,8 @@ class Trial:
         assert status == 0 or any(f.action != "delay" for f in happened), "weir fails for nothing"
         has_only_script_faults = all(f.action in SCRIPT_ACTIONS for f in happened)
         if (self.lab / "marks/whole").exists() and has_only_script_faults:
-            assert status == 0 or summary.get("error"), "a script has ended well, but weir fails"
+            is_excused = summary.get("error") or doubts == ["disturbed_folder"]
+            assert status == 0 or is_excused, "a script has ended well, but weir fails"
             assert self.plan.shares_home or not defect, f"a script has whole files, but {defect}"
         if list(self.lab.glob("marks/loop-ended")) or summary.get("versions"):
             for host in self.plan.hosts:

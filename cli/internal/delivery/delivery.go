@@ -29,6 +29,8 @@ type Script struct {
 	// IsDisturbed says that a script in the same working folder has failed, or has missed a validation. That script may
 	// have overwritten a good file.
 	IsDisturbed bool `json:"disturbed,omitzero"`
+	// IsOverwritten says that such a script has saved models there, which it has chosen by only some validations.
+	IsOverwritten bool `json:"overwritten_by_other,omitzero"`
 	// AddedOutput names the delivered files and folders that come from the script's WEIR_FOLDER, and not from its working folder.
 	AddedOutput []string `json:"added_output,omitempty"`
 }
@@ -41,7 +43,9 @@ func ReadScripts(logs map[string]string) (scripts []Script) {
 		}
 	}
 	isDisturbed := slices.ContainsFunc(scripts, func(s Script) bool { return !s.IsWhole() })
+	isOverwritten := slices.ContainsFunc(scripts, func(s Script) bool { return s.HasOverwritten })
 	for i, s := range scripts {
+		scripts[i].IsOverwritten = isOverwritten && s.IsWhole()
 		scripts[i].IsDisturbed = isDisturbed && s.IsWhole()
 	}
 	Sort(scripts)
@@ -53,7 +57,9 @@ func (s Script) IsWhole() bool { return s.HasEndedWell() && s.IsComplete && !s.I
 
 // Compare is negative if a's files are better than b's.
 func Compare(a, b Script) int {
-	list := func(s Script) []bool { return []bool{s.HasEndedWell(), s.IsComplete, !s.IsDisturbed, s.HasExited} }
+	list := func(s Script) []bool {
+		return []bool{s.HasEndedWell(), s.IsComplete, !s.IsOverwritten, !s.IsDisturbed, s.HasExited}
+	}
 	for i, isTrue := range list(a) {
 		if other := list(b)[i]; isTrue && !other {
 			return -1
@@ -96,10 +102,14 @@ var ErrNoScriptEnded = errors.New("no script has come to its end with exit statu
 
 // CheckStatus returns an error unless the command that delivers the script's files has succeeded.
 func (s Script) CheckStatus(runDir string) error {
-	if s.HasEndedWell() {
-		return nil
+	switch {
+	case !s.HasEndedWell():
+		return fmt.Errorf("%w; the run's models and the scripts' logs are in %s", ErrNoScriptEnded, runDir)
+	case s.Judges && !s.IsComplete || s.IsOverwritten:
+		return fmt.Errorf("the training has finished, but the script's own checkpoint may not be its best (%s): load the run's "+
+			`model with weir.read(%q).load_into(model, "best"), or "final" if the script reports no metric`, s.Check().Kind, runDir)
 	}
-	return fmt.Errorf("%w; the run's models and the scripts' logs are in %s", ErrNoScriptEnded, runDir)
+	return nil
 }
 
 // Write notes in a run's folder that it has this script's files.

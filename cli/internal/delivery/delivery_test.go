@@ -10,12 +10,14 @@ import (
 	"weir/internal/finding"
 )
 
-// writeScripts makes the folder of a worker's trainers. Each state has some of the words complete, exited and failed.
+// writeScripts makes the folder of a worker's trainers. Each state has some of the words complete, judges,
+// saves, exited and failed.
 func writeScripts(t *testing.T, firstClient int, states ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for i, state := range states {
-		result := fmt.Sprintf(`{"complete": %t}`, strings.Contains(state, "complete"))
+		result := fmt.Sprintf(`{"complete": %t, "judges": %t, "overwritten": %t}`,
+			strings.Contains(state, "complete"), strings.Contains(state, "judges"), strings.Contains(state, "saves"))
 		files := map[string]string{".log": "", ".files/weir-script.json": result}
 		if strings.Contains(state, "exited") {
 			files[".exit"] = `{"error": ""}`
@@ -33,6 +35,20 @@ func writeScripts(t *testing.T, firstClient int, states ...string) string {
 		}
 	}
 	return dir
+}
+
+func TestACheckpointChosenByOnlySomeValidationsFailsTheCommand(t *testing.T) {
+	for states, isError := range map[[2]string]bool{
+		{"exited", "exited"}:                              false,
+		{"judges exited", "judges exited"}:                true,
+		{"judges exited", "complete judges exited"}:       false,
+		{"judges saves exited", "complete judges exited"}: true,
+	} {
+		err := Choose(ReadScripts(map[string]string{"worker": writeScripts(t, 0, states[:]...)})).CheckStatus("run")
+		if (err != nil) != isError || isError && !strings.Contains(err.Error(), "load_into") {
+			t.Errorf("%q: got %v", states, err)
+		}
+	}
 }
 
 func TestTheBestScriptIsDelivered(t *testing.T) {

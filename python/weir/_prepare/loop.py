@@ -60,7 +60,7 @@ class Loop:
         self.schedulers = TimelineSchedulers(optimizers, given)
         self.averages = find_averages(model, ema)
         self.timeline = Timeline(site, model, self.schedulers, self.batches, self.averages)
-        self.own_model = OwnModelWatch(model, self.timeline.refuse_own_model, self.timeline.hooks)
+        self.own_model = OwnModelWatch(model, self.timeline)
         self.schedulers.adopt_later_scheduler()
 
     def start(

@@ -61,6 +61,7 @@ class MovedFolder:
                     raise OSError("weir writes only to local folders")
                 name = self._choose_name(str(source.relative_to(self.moved)))
                 self._publish_file(source, self._root / name, edit(source))
+                self._site.record_save()
         except OSError as error:
             self._site.record_end(is_complete=False)
             warn(

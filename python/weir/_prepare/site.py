@@ -66,11 +66,19 @@ class Site(Handshake):
         self._result: dict[str, Any] = {}
         warn_of_chosen_gpu()
 
-    def record_end(self, *, is_complete: bool) -> None:
+    def record_end(self, *, is_complete: bool, judges: bool = False) -> None:
         """Tells weir whether the script has seen every validation, and so has the best files."""
         Site.ended_client = self.client
         self._result |= {"complete": is_complete, "validation_seconds": self.turn.held_seconds}
+        self._result["judges"] = judges
         self._write_result()
+
+    def record_save(self) -> None:
+        """Notes a model that an ended script has saved. It may replace one of a complete script."""
+        if self._result.get("judges") and not self._result["complete"]:
+            self._result["overwritten"] = True
+            with contextlib.suppress(OSError):
+                self._write_result()
 
     def record_final(self, metrics: Mapping[str, float]) -> None:
         """Notes what the script measures after its training, for `--compare`."""

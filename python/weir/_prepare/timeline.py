@@ -8,6 +8,7 @@ takes a script to its validation when there is nothing to train, or shows which 
 from __future__ import annotations
 
 import enum
+import os
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -37,8 +38,12 @@ from weir._torch.optimizers import find_inner_optimizer
 from weir.machines import _count_machines
 from weir.trainer import Report
 
-# After this share of the run, a refusal would cost more than a checkpoint of one machine's model.
+# After this share of the run, a refusal lets the training finish, and fails the command then.
 _MAX_REFUSED_SHARE = 1 / 3
+
+
+def _read_write_time(file: str) -> int:
+    return os.stat(file).st_mtime_ns if os.path.isfile(file) else 0
 
 
 class _Phase(enum.Enum):
@@ -114,7 +119,8 @@ class Timeline:
         self._unvalidated = 0  # the end of the last round, in the kept state
         self._data_before_dry_step: dict[str, Any] | None = None
         self._judged_rate: dict[str, float] = {}  # until the next update reports it
-        self._has_had_stretch = self._has_lost_variables = self._has_named_own_model = False
+        self._has_had_stretch = False
+        self._late_refusals: dict[str, tuple[str, int]] = {}  # by file: the text, and its time
         self._accountants = find_accountants()
 
     def start(
@@ -274,18 +280,27 @@ class Timeline:
         elif self._round is not None and not self.steps.is_dry and self._has_stepped(self._round):
             self.refuse_own_model("calls loader.report")
 
-    def refuse_own_model(self, action: str, advice: str = "") -> None:
+    def refuse_own_model(self, action: str, advice: str = "", file: str = "") -> None:
         """Stops a script that takes this machine's model for the run's. One machine has that."""
-        if _count_machines() == 1 or self._has_named_own_model:
+        if _count_machines() == 1:
             return
         text = (
             f"weir.prepare: the script {action} within a round, where the model is this machine's "
-            f"own. {advice or advise_on_own_model(self.boundaries.intervals)}"
+            f"own. {advice or advise_on_own_model(self.boundaries.intervals, file)}"
         )
         if self.position <= _MAX_REFUSED_SHARE * self.boundaries.steps:
             raise UnsupportedError(text)
-        self._has_named_own_model = True
-        warn("own_model", text)
+        if not file and file not in self._late_refusals:
+            warn("own_model", text)
+        self._late_refusals[file] = text, _read_write_time(file)
+
+    def note_judgement(self, *, is_save: bool) -> None:
+        """Runs when the script evaluates or saves a model outside of its steps."""
+        if not self.has_ended:
+            self._validations.judges |= self.steps.count > 0 or self.position > 0
+            self._validations.has_overwritten |= is_save and self._validations.is_incomplete
+        elif is_save:
+            self._site.record_save()
 
     def leave_round(self) -> None:
         """Runs after a `break` amid the steps. It sends them, and shows the global model."""
@@ -314,8 +329,10 @@ class Timeline:
             if self._request is not None:
                 self._requests.requests.decline_round(self._requests.requests.slot)
                 self._request = None
-        is_complete = not (self._validations.has_missed or self._has_lost_variables)
-        self._site.record_end(is_complete=is_complete)
+        validations = self._validations
+        self._site.record_end(is_complete=not validations.is_incomplete, judges=validations.judges)
+        if validations.has_overwritten:
+            self._site.record_save()
         self._site.connection.send_phase("saving")
         self._site.turn.acquire()
         Site.later_stage = LaterStage(self._model, self._site.connection.send_findings)
@@ -335,7 +352,11 @@ class Timeline:
         return self.steps.count
 
     def check_final_model(self) -> None:
-        """Does nothing: a checkpoint of this script holds a global model."""
+        """Fails the command for a machine's own model, unless a later save has replaced it."""
+        for file, (text, written) in self._late_refusals.items():
+            if file and _read_write_time(file) == written:
+                warn("own_model", text)
+        self._site.connection.send_findings()
 
     def state_dict(self) -> dict[str, Any]:
         """Returns what survives a restart."""
@@ -344,12 +365,14 @@ class Timeline:
             state["length"] = self.boundaries.steps, self.boundaries.epoch
         if self._variables is not None:
             state["variables"] = self._variables.state_dict()
+        state["late_refusals"] = self._late_refusals
         state["accountants"] = [accountant.state_dict() for accountant in self._accountants]
         return state | {"batches_per_step": self.batches_per_step}
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
         """Returns to a saved state."""
         self._unvalidated = state["unvalidated"]
+        self._late_refusals = state.get("late_refusals", {}) | self._late_refusals
         if "length" in state and self.boundaries == self._stated:
             self.boundaries = self._stated.with_length(*state["length"])
         if state["batches_per_step"]:
@@ -361,7 +384,9 @@ class Timeline:
         if self._variables is not None:
             saved = state.get("variables")  # releases up to 0.9.0 have saved none
             is_restored = saved and self._variables.restore(saved)
-            self._has_lost_variables = not is_restored and self._validations.passed > 0
+            if not is_restored and self._validations.passed > 0:
+                self._validations.has_lost_variables = True
+                self._validations.judges |= bool(saved)
 
     def _has_stepped(self, round: _Round) -> bool:
         return self.steps.count > round.first_count

@@ -7,10 +7,11 @@ from collections.abc import Mapping
 from typing import Any
 
 _MAX_REMEMBERED_VERSIONS = 8
+_FLAGS = ("has_missed", "has_lost_variables", "judges", "has_overwritten")
 
 
 class Validations:
-    """The metrics and times of the script's validations. `keep` saves the first three fields."""
+    """The metrics and times of the script's validations. `keep` saves the public fields."""
 
     def __init__(self) -> None:
         self.metrics: dict[int, dict[str, float]] = {}
@@ -19,8 +20,19 @@ class Validations:
         """The position up to which the script has had its chance to validate."""
         self.has_missed = False
         """Whether the run has passed a boundary without this site's validation."""
+        self.has_lost_variables = False
+        """Whether a restart has lost what the script knew of earlier validations."""
+        self.judges = False
+        """Whether the script validates or saves there, so that a missed validation matters."""
+        self.has_overwritten = False
+        """Whether the script has saved a model that it may have chosen by too few validations."""
         self._version: int | None = None
         self._began = self._seconds = 0.0
+
+    @property
+    def is_incomplete(self) -> bool:
+        """Whether the script knows of only some validations."""
+        return self.has_missed or self.has_lost_variables
 
     def begin(self, version: int | None, waited_seconds: float) -> None:
         """Runs when the script has a version to validate. The final model may have no number."""
@@ -32,6 +44,7 @@ class Validations:
 
     def report(self, metrics: Mapping[str, float]) -> None:
         """Adds to the metrics of the present validation."""
+        self.judges |= bool(metrics)
         if self._version is not None:
             self.metrics[self._version].update(metrics)
 
@@ -46,10 +59,12 @@ class Validations:
 
     def state_dict(self) -> dict[str, Any]:
         """Returns what survives a restart."""
-        return {"metrics": self.metrics, "passed": self.passed, "has_missed": self.has_missed}
+        flags = {name: getattr(self, name) for name in _FLAGS}
+        return {"metrics": self.metrics, "passed": self.passed} | flags
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
         """Returns to a saved state."""
-        self.metrics = state["metrics"] | self.metrics
+        self.metrics, self.passed = state["metrics"] | self.metrics, state["passed"]
         # A cancelled round returns to a state from before this process saw what it had missed.
-        self.passed, self.has_missed = state["passed"], state["has_missed"] or self.has_missed
+        for name in _FLAGS:
+            setattr(self, name, state.get(name) or getattr(self, name))
