@@ -14,6 +14,9 @@ type BudgetPosition struct {
 	Epoch uint64 `json:",omitzero"`
 	// RateFactor multiplies a prepared script's learning rates; 0 if the run does not raise them.
 	RateFactor float64 `json:",omitzero"`
+	// JudgedRate is the rate that a prepared script has set at the boundary JudgedPosition, and that the others follow.
+	JudgedRate     float64 `json:",omitzero"`
+	JudgedPosition uint64  `json:",omitzero"`
 	// IsTainted tells a prepared script to drop its momentum and its early steps, since its last round was harmful.
 	IsTainted bool `json:",omitzero"`
 	// Clock is the lowest ClockMetric of the updates in the round's version, with problem.ddp.

@@ -44,10 +44,7 @@ func (s scriptTimeline[T]) recordRound(c *ledger.Command, report *protocol.Repor
 	if other, isFound := r.Journal.Timeline.RecordFirstBatches(c.Client, report.Metrics); isFound {
 		r.Journal.raiseFinding(finding.New(finding.SameBatches, finding.Evidence{"first": other, "second": c.Client}))
 	}
-	if own, other, differ := r.Journal.Timeline.RecordJudgedRate(c.Client, report.Metrics); differ {
-		evidence := finding.Evidence{"first": other.Client, "first_rate": other.Rate, "second": own.Client, "second_rate": own.Rate}
-		r.Journal.raiseFinding(finding.New(finding.RatesDiffer, evidence))
-	}
+	r.Journal.Timeline.RecordJudgedRate(c.Client, report.Metrics)
 }
 
 // FindSameBatchesFailure returns why the run of a prepared script must not continue, or "".
@@ -91,6 +88,7 @@ func (s scriptTimeline[T]) makePlan(assigned []ledger.Assignment) *ScriptPlan {
 	plan := &ScriptPlan{
 		Budget: problem.BudgetPosition{Spent: position, Span: end - position}, Forecast: planner.Forecast, Speed: planner.Speed,
 	}
+	plan.Budget.JudgedRate, plan.Budget.JudgedPosition = planner.JudgedRate.Rate, uint64(planner.JudgedRate.Position)
 	if isKnown {
 		plan.Budget.Length = t.Steps
 		if r.Problem.Timeline.CountsBatches {

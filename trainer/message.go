@@ -167,6 +167,9 @@ type request struct {
 	IsTainted  bool    `json:"tainted,omitzero"`
 	Clock      uint64  `json:"clock,omitzero"`
 
+	JudgedRate     float64 `json:"judged_rate,omitzero"`
+	JudgedPosition uint64  `json:"judged_position,omitzero"`
+
 	Overlap int  `json:"overlap,omitzero"` // see problem.Round
 	Change  *int `json:"change,omitempty"` // the slot of the round's model minus the last sent one; see slots.go
 

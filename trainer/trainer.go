@@ -246,6 +246,7 @@ func (p *Pool[T]) Work(ctx context.Context, r problem.Round, x, delta []T) (prob
 	if p.run.IsPrepared {
 		m.Spent, m.Span, m.Length, m.Epoch = &r.Budget.Spent, r.Budget.Span, r.Budget.Length, r.Budget.Epoch
 		m.RateFactor, m.IsTainted, m.Clock = r.Budget.RateFactor, r.Budget.IsTainted, r.Budget.Clock
+		m.JudgedRate, m.JudgedPosition = r.Budget.JudgedRate, r.Budget.JudgedPosition
 	}
 	if p.run.LR != nil {
 		m.LR = p.run.LR(r)

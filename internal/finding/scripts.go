@@ -10,11 +10,8 @@ const (
 // MetricsDiffer puts a run's model and all of its metrics in doubt. The evidence reference is the client that the subject differs from.
 const MetricsDiffer Kind = "metrics_differ"
 
-// A prepared script has a habit that only a comparison of its machines shows.
-const (
-	SameBatches Kind = "same_batches"
-	RatesDiffer Kind = "rates_differ"
-)
+// SameBatches is a habit of a prepared script that only a comparison of its machines shows.
+const SameBatches Kind = "same_batches"
 
 // The guard of a prepared script's model has intervened.
 const (
@@ -45,8 +42,6 @@ var scriptRules = ruleGroup{rule{}, map[Kind]rule{
 	SameBatches: {text: "weir.prepare: machines {first} and {second} give the model the same inputs, so the run would learn from only a " +
 		"part of the data. Pass the DataLoader, the stream or the list of cached batches to prepare, and train on what it yields. Or " +
 		"add weir.machine to the seed or the start of your own reader. Then start a new run"},
-	RatesDiffer: {text: "client {first} trains at the rate {first_rate:%.3g}, and client {second} at {second_rate:%.3g}: their scheduler " +
-		"judges a value that is each machine's own, such as the training loss. Give it the validation loss"},
 	MetricsDiffer: {text: "the machines' validation data may differ: for version {version}, {name} is {value:%.4g} for client {client}, " +
 		"but {reference_value:%.4g} for client {reference}. Usual causes: another copy of the data, files listed without sorted(), " +
 		"or a split that has no seed or precedes import weir. Or the validation is random, as with a shuffled loader and a short last batch"},

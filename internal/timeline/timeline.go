@@ -120,23 +120,17 @@ func (p *Planner) RecordFirstBatches(client uint32, metrics problem.Metrics) (ot
 	return other, other >= 0
 }
 
-// JudgedRate is the learning rate of a client whose scheduler has judged a metric at a boundary.
+// JudgedRate is the learning rate that a script has set at a boundary, as from a metric. All clients train at that rate.
 type JudgedRate struct {
 	Client         uint32
 	Position, Rate float64
 }
 
-// rateTolerance allows for a schedule that is a step ahead on one machine. A scheduler that judges a metric cuts the rate by far more.
-const rateTolerance = 0.05
-
-// RecordJudgedRate notes such a rate, if a round reports one. It returns that of another client at the same boundary, if they differ.
-func (p *Planner) RecordJudgedRate(client uint32, metrics problem.Metrics) (own, other JudgedRate, differ bool) {
-	own = JudgedRate{client, readMetric(metrics, problem.JudgedPositionMetric), readMetric(metrics, problem.JudgedRateMetric)}
-	if own.Position > p.JudgedRate.Position {
-		p.JudgedRate = own
+// RecordJudgedRate notes such a rate, if a round is the first to report it.
+func (p *Planner) RecordJudgedRate(client uint32, metrics problem.Metrics) {
+	if position := readMetric(metrics, problem.JudgedPositionMetric); position > p.JudgedRate.Position {
+		p.JudgedRate = JudgedRate{client, position, readMetric(metrics, problem.JudgedRateMetric)}
 	}
-	other = p.JudgedRate
-	return own, other, own.Rate > 0 && own.Position == other.Position && math.Abs(own.Rate-other.Rate) > rateTolerance*own.Rate
 }
 
 // readMetric returns a program's number within bounds that keep all arithmetic on it finite, or 0.

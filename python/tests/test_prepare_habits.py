@@ -410,21 +410,55 @@ torch.save(sizes, f"{{loader.machine}}.pt")
     assert len(sizes) < 190 and len(sizes) - sizes.count(3) <= 2, sizes
 
 
-@full
-@pytest.mark.parametrize(
-    "value, kinds", [("1.0", []), ("-epoch * loader.machine", ["rates_differ"])]
-)
-def test_a_scheduler_that_judges_a_machines_own_value_is_named(tmp_path, value, kinds):
-    source = f"""
-scheduler = torch.optim.lr_scheduler.ReduceLROnPlateau(optimizer, patience=0)
-loader = weir.prepare(model, optimizer, loader, scheduler)
+STEPS_AT_A_RATE = """
+import os
+model = torch.nn.Linear(1, 1, bias=False).double()
+optimizer = torch.optim.SGD(model.parameters(), 1.0)
+plateau = torch.optim.lr_scheduler.ReduceLROnPlateau(optimizer, "max", 0.5, patience=0)
+loader = weir.prepare(model, optimizer, loader, plateau)
 for epoch in loader.epochs(4):
+    {before}
     for batch in loader:
-        train(batch)
-    scheduler.step({value})
+        optimizer.zero_grad(); model.weight.sum().backward()
+        before = model.weight.item()
+        optimizer.step()
+        open(f"rate-{{epoch}}-{{weir.machine}}", "w").write(str(before - model.weight.item()))
+        {inside}
+    {after}
 """
-    ended, found = simulate(tmp_path, source)
-    assert found == kinds and ended.returncode == 0, ended.stderr
+
+
+def read_last_rates(folder):
+    files = ([folder / f"rate-{epoch}-{machine}" for epoch in range(4)] for machine in range(2))
+    return [[round(float(file.read_text()), 6) for file in own] for own in files]
+
+
+@pytest.mark.parametrize(
+    "after",
+    [
+        "plateau.step(1 + epoch * weir.machine)",
+        pytest.param("optimizer.param_groups[0]['lr'] /= 2 + weir.machine", marks=full),
+    ],
+)
+def test_machines_train_at_one_rate_although_each_judges_its_own_value(tmp_path, after):
+    source = STEPS_AT_A_RATE.format(before="", inside="", after=after)
+    speeds = {"count": 2, "speed": {"kind": "listed", "times": [1, 1]}}
+    ended, kinds = simulate(tmp_path, source, speeds)
+    assert ended.returncode == 0 and not kinds, ended.stderr
+    first, second = read_last_rates(tmp_path)
+    assert first == second and first[-1] < 1
+
+
+def test_a_restart_does_not_cut_the_rate_of_its_epoch_twice(tmp_path):
+    source = STEPS_AT_A_RATE.format(
+        before="optimizer.param_groups[0]['lr'] /= 2",
+        inside="if loader.step > 100 and not os.path.exists(mark := f'killed-{weir.machine}'): "
+        "open(mark, 'w'), os._exit(9)",
+        after="",
+    )
+    ended, _ = simulate(tmp_path, source)
+    assert ended.returncode == 0 and (tmp_path / "killed-1").exists(), ended.stderr
+    assert read_last_rates(tmp_path) == [[0.5, 0.25, 0.125, 0.0625]] * 2
 
 
 @pytest.mark.parametrize("optimizers", [[], [range(3)]])

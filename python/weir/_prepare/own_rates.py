@@ -48,6 +48,12 @@ class OwnRates:
         """Notes that the script has not set the present rates within an iteration."""
         self._accepted, self._changed = self._read(), set()
 
+    def undo_change(self) -> None:
+        """Returns to the accepted rates."""
+        for group, rate in zip(self._list_groups(), self._accepted, strict=False):
+            if isinstance(group.get("lr"), float):
+                group["lr"] = float(rate)
+
     def have_changed(self) -> bool:
         """Returns whether the script has set a rate since `accept`."""
         return self._read() != self._accepted

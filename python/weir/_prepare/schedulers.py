@@ -14,6 +14,10 @@ from weir._prepare.own_rates import OwnRates
 from weir._protocol.notices import UnsupportedError, warn
 from weir._torch.optimizers import allow_early_steps, shares_groups
 
+_MAX_REMEMBERED_RATES = 4
+# A schedule by steps may be one step ahead on a machine. A plateau cuts the rate by far more.
+_RATE_TOLERANCE = 0.05
+
 
 class TimelineSchedulers:
     """Notes which schedulers an iteration of the script steps, and makes those calls itself.
@@ -55,7 +59,8 @@ class TimelineSchedulers:
         self._calls: list[int] | None = None  # of the present iteration
         self._early_calls: list[int] | None = None  # of validations before the first iteration
         self._later: _LaterScheduler | None = None
-        self._has_missed = False
+        self._has_missed = self._sets_own_rate = False
+        self._boundary_rates: dict[int, float] = {}  # by position, of the newest validations
         self._patches = ExitStack()
         for kind in {type(scheduler) for scheduler in self.all}:
             self._intercept(kind)
@@ -169,17 +174,43 @@ class TimelineSchedulers:
         for scheduler in filter(_needs_metric, self.all):
             _warn_of_lag(type(scheduler).__name__)
 
-    def read_judged_rate(self) -> float | None:
-        """Returns the rate if a scheduler sets it from a metric, which all sites must agree on."""
-        judges = list(filter(_needs_metric, self.all))
-        if not judges or self._has_missed or self.own_rates.is_in_use:
+    @property
+    def judged_optimizer(self) -> Any:
+        """The optimiser whose rate a metric may decide."""
+        return next((s.optimizer for s in self.all if _needs_metric(s)), self.optimizers[0])
+
+    def record_boundary_rate(self, position: int) -> float | None:
+        """Runs after a validation, and returns the rate if the other sites should follow it.
+
+        A plateau's metric may be each site's own, as the training loss is. And a site that has
+        missed a validation cannot repeat what the others have decided there.
+        """
+        has_judge = any(map(_needs_metric, self.all))
+        if self.own_rates.is_in_use or (self._pattern and not has_judge):
             return None
-        return float(judges[0].optimizer.param_groups[0]["lr"])
+        rates = {**self._boundary_rates, position: self._read_judged_rate()}
+        self._boundary_rates = dict(sorted(rates.items())[-_MAX_REMEMBERED_RATES:])
+        is_judged = has_judge or self._sets_own_rate or self.own_rates.have_changed()
+        return rates[position] if is_judged and not self._has_missed else None
+
+    def find_rate_ratio(self, rate: float, position: int) -> float | None:
+        """Returns the ratio of the run's rate at a boundary to this site's, if that is known."""
+        own = self._boundary_rates.get(position)
+        if own is None and not self._pattern and any(map(_needs_metric, self.all)):
+            own = self._read_judged_rate() if self._has_missed else None
+        if not (own and rate):
+            return None
+        return 1.0 if abs(rate - own) <= _RATE_TOLERANCE * own else rate / own
+
+    def _read_judged_rate(self) -> float:
+        return float(self.judged_optimizer.param_groups[0].get("lr") or 0)
 
     def check_between_epochs(self) -> None:
         """Names a rate that the script sets itself, if this machine has not seen all epochs."""
-        if self._has_missed and self.own_rates.have_changed():
-            _warn_of_lag("the script's own code")
+        if self.own_rates.have_changed():
+            self._sets_own_rate = True
+            if self._has_missed:
+                _warn_of_lag("the script's own code")
 
     def release(self) -> None:
         """Leaves the schedulers to the script, after the run."""
@@ -188,12 +219,14 @@ class TimelineSchedulers:
     def state_dict(self) -> dict[str, Any]:
         """Returns how far the schedulers have come."""
         state = {"pattern": self._pattern, "position": self._position, "epochs": self._epochs}
+        state["boundary_rates"] = self._boundary_rates
         return state | ({"later": self._later.state_dict()} if self._later else {})
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
         """Follows the schedulers' own `load_state_dict`."""
         self._pattern = self._pattern if state["pattern"] is None else state["pattern"]
         self._position, self._epochs = state["position"], state["epochs"]
+        self._boundary_rates = dict(state.get("boundary_rates", {}))
         if self._later is not None:
             self._later.load_state_dict(state["later"])
         self.own_rates.accept()
@@ -315,6 +348,6 @@ def _warn_of_lag(name: str) -> None:
     warn(
         "scheduler_not_caught_up",
         f"{name} sets the learning rate between epochs, and this machine has missed some: weir "
-        "cannot catch up with that, so the machine may train at another rate than the others",
+        "cannot catch up with that, so the script's logs and checkpoints may have another rate",
         name,
     )

@@ -19,7 +19,7 @@ from weir._prepare.boundaries import Boundaries
 from weir._prepare.data import SiteBatches, rewind_batches
 from weir._prepare.habits import LaterStage, advise_on_own_model
 from weir._prepare.placement import Placement
-from weir._prepare.rate_factor import RateFactor, can_raise_rate
+from weir._prepare.rate_factor import RateFactor, can_raise_rate, has_plain_rate
 from weir._prepare.refusals import check_training, find_accountants
 from weir._prepare.requests import Request, TimelineRequests
 from weir._prepare.running_statistics import RunningStatistics
@@ -105,6 +105,7 @@ class Timeline:
         self.steps = StepWatch(schedulers.optimizers, model, self._check_step, self.hooks)
         self._stepped = [find_inner_optimizer(optimizer) for optimizer in schedulers.optimizers]
         self._rate_factor = RateFactor(self._stepped, self.hooks)
+        self._rate_ratio: RateFactor | None = None  # once this site has another rate than the run
         self._timer = StepTimer(model)
         self._statistics = RunningStatistics(model)
         self._site, self._model, self._schedulers = site, model, schedulers
@@ -119,7 +120,7 @@ class Timeline:
         self._unvalidated = 0  # the end of the last round, in the kept state
         self._data_before_dry_step: dict[str, Any] | None = None
         self._judged_rate: dict[str, float] = {}  # until the next update reports it
-        self._has_had_stretch = False
+        self._has_had_stretch = self._has_had_round = False
         self._late_refusals: dict[str, tuple[str, int]] = {}  # by file: the text, and its time
         self._accountants = find_accountants()
 
@@ -461,6 +462,8 @@ class Timeline:
 
     def _begin_round(self) -> _Round:
         assert self._request is not None
+        if self._is_epoch_repeated():  # its first lines may have cut the rate a second time
+            self._schedulers.own_rates.undo_change()
         self._schedulers.check_between_epochs()
         module = self._requests.module
         module.follow(module.index.model)
@@ -471,9 +474,26 @@ class Timeline:
         early = self._load_version(request)
         self._requests.exchange.begin_steps(int(self._request.message["seed"]))
         self._rate_factor.begin_round(self._request.message.get("rate_factor", 1.0))
+        self._follow_judged_rate(request.message)
         self._statistics.begin_round()
         self._timer.begin_round()
+        self._has_had_round = True
         return _Round(request, planned, early, self.steps.count)
+
+    def _is_epoch_repeated(self) -> bool:
+        """Returns whether this process begins within an epoch in which an earlier one trained."""
+        epoch, reached = self.boundaries.epoch, self._unvalidated
+        is_within = bool(epoch) and reached > self.position - self.position % epoch
+        return is_within and not self._has_had_round
+
+    def _follow_judged_rate(self, message: Mapping[str, Any]) -> None:
+        judged = message.get("judged_rate", 0), message.get("judged_position", 0)
+        ratio = self._schedulers.find_rate_ratio(*judged)
+        if self._rate_ratio is None and ratio not in (None, 1):
+            optimizer = find_inner_optimizer(self._schedulers.judged_optimizer)
+            self._rate_ratio = RateFactor([optimizer], self.hooks, has_plain_rate)
+        if self._rate_ratio is not None:
+            self._rate_ratio.begin_round(ratio or self._rate_ratio.value)
 
     def _load_version(self, work: Request | None = None) -> int:
         """Returns the number of the early steps that it has added to the version of a round."""
@@ -583,7 +603,7 @@ class Timeline:
         self._phase, self._schedulers.is_validating = _Phase.BETWEEN_STRETCHES, False
         self._target = 0
         self._validations.end(self.position)
-        if (rate := self._schedulers.read_judged_rate()) and not self._validations.has_missed:
+        if rate := self._schedulers.record_boundary_rate(self.position):
             self._judged_rate = {"judged_rate": rate, "judged_position": self.position}
         self._site.turn.release()
         self._site.connection.send_phase("training")
