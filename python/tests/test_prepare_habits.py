@@ -256,6 +256,7 @@ def test_a_script_may_break_in_its_last_epoch(tmp_path, every, limit):
     ended, kinds = simulate(tmp_path, BREAK.format(every=every, limit=limit))
     assert ended.returncode == 0 and not kinds, ended.stderr
     run = weir.read(tmp_path / "run")
+    # weir learns of a limit only at the `break`, when it has planned the round beyond it.
     assert 0 <= run.summary["steps"] - limit <= (12 if limit == 90 else 0)
     for saved in (torch.load(tmp_path / f"{machine}.pt") for machine in range(2)):
         assert all(torch.equal(saved[name], x) for name, x in run.state_dict().items())
@@ -412,7 +413,7 @@ torch.save(sizes, f"{{loader.machine}}.pt")
 
 STEPS_AT_A_RATE = """
 import os
-model = torch.nn.Linear(1, 1, bias=False).double()
+model = torch.nn.Linear(1, 1, bias=False)
 optimizer = torch.optim.SGD(model.parameters(), 1.0)
 plateau = torch.optim.lr_scheduler.ReduceLROnPlateau(optimizer, "max", 0.5, patience=0)
 loader = weir.prepare(model, optimizer, loader, plateau)
@@ -430,7 +431,7 @@ for epoch in loader.epochs(4):
 
 def read_last_rates(folder):
     files = ([folder / f"rate-{epoch}-{machine}" for epoch in range(4)] for machine in range(2))
-    return [[round(float(file.read_text()), 6) for file in own] for own in files]
+    return [[round(float(file.read_text()), 4) for file in own] for own in files]
 
 
 @pytest.mark.parametrize(

@@ -89,13 +89,13 @@ def test_a_restart_keeps_what_the_loop_has_changed_and_nothing_else(tmp_path, mo
         own.shuffle(labels)
         variables.record(10)
         own.random()
-        return variables.state_dict(), own.random()
+        return variables.state_dict(), own.random(), labels
 
-    state, drawn = run_script(None, 0.1)
+    state, drawn, labels = run_script(None, 0.1)
     is_restored, new = run_script(state, 0.2)
     assert is_restored and (new["best"], new["history"], new["stopper"].waited) == (0.5, [0.5], 2)
     assert new["weights"]["weight"].sum() == new["kept_model"].weight.sum() == 8
-    assert (new["rate"], new["labels"], new["own"].random()) == (0.2, [*range(20)], drawn)
+    assert (new["rate"], new["labels"], new["own"].random()) == (0.2, labels, drawn)
     assert new["live"]["weight"].data_ptr() == new["model"].weight.data_ptr()
     (tmp_path / "variables-10.pt").unlink()
     is_restored, new = run_script(state, 0.2)
@@ -104,11 +104,64 @@ def test_a_restart_keeps_what_the_loop_has_changed_and_nothing_else(tmp_path, mo
 
 def test_a_flag_of_a_lost_cache_is_not_restored(tmp_path, monkeypatch):
     monkeypatch.setenv("WEIR_KEEP", str(tmp_path))
-    cache, is_cached, best = [], False, 1.0
+    cache, is_cached, best, losses = [], False, 1.0, []
     variables = CarriedVariables(sys._getframe(), [], by_steps=False)
-    cache, is_cached, best = [torch.ones(5)], True, 0.5  # noqa: F841
+    cache, is_cached, best, losses = [iter(())], True, 0.5, [0.5]  # noqa: F841
     variables.record(1)
-    assert [path[-1] for path in variables.state_dict()["values"]] == ["best"]
+    assert [path[-1] for path in variables.state_dict()["values"]] == ["best", "losses"]
+
+
+def test_a_restart_keeps_arrays_and_the_objects_of_libraries(tmp_path, monkeypatch):
+    metrics = pytest.importorskip("torchmetrics")
+    monkeypatch.setenv("WEIR_KEEP", str(tmp_path))
+
+    def run_script(state):
+        losses, bank, scores, outputs = np.full(50, np.inf), torch.zeros(300, 300), [0.0] * 20, None
+        data, best, scaler = torch.arange(40), metrics.MaxMetric(), torch.amp.GradScaler("cpu")
+        bank_view, batch = bank[7], data[:]
+        variables = CarriedVariables(sys._getframe(), [], by_steps=False)
+        if state is not None:
+            return variables.restore(state), dict(locals())
+        losses[3], bank[7, 1], scores[2], outputs, batch = 0.5, 1, 3.0, [np.ones(3)], data + 1
+        best.update(0.9), scaler.scale(torch.ones(())), scaler.update(8.0)
+        variables.record(10)
+        return variables.state_dict()
+
+    is_restored, new = run_script(run_script(None))
+    assert is_restored and (new["losses"].min(), new["scores"][2]) == (0.5, 3)
+    assert new["bank_view"][1] == 1 and new["outputs"][0].sum() == 3
+    assert (new["data"][0], new["batch"][0], new["scaler"].get_scale()) == (0, 1, 8)
+    assert new["best"].compute() == pytest.approx(0.9)
+
+
+def test_labels_are_not_restored_without_their_images(tmp_path, monkeypatch):
+    monkeypatch.setenv("WEIR_KEEP", str(tmp_path))
+
+    def run_script(state):
+        images, labels = [object() for _ in range(20)], np.arange(20)
+        variables = CarriedVariables(sys._getframe(), [], by_steps=False)
+        if state is not None:
+            return variables.restore(state), labels[0]
+        images.reverse(), np.copyto(labels, labels[::-1])
+        variables.record(10)
+        return variables.state_dict()
+
+    assert run_script(run_script(None)) == (False, 0)
+
+
+def test_a_loop_without_validations_keeps_the_array_that_it_fills(tmp_path):
+    source = """
+import os
+seen = torch.zeros(100)
+for step in weir.prepare(model, optimizer).range(100):
+    train(torch.randn(2, 4))
+    seen[step] = 1
+    if step > 70 and not os.path.exists(mark := f"killed-{weir.machine}"):
+        open(mark, "w"), os._exit(9)
+assert seen[:50].any() and os.path.exists(f"killed-{weir.machine}")
+"""
+    ended, kinds = simulate(tmp_path, source)
+    assert ended.returncode == 0 and "disturbed_folder" not in kinds, ended.stderr
 
 
 def test_a_restart_does_not_overwrite_the_best_checkpoint(tmp_path):
@@ -346,6 +399,7 @@ for epoch in loader.epochs(6):
     {in_loop}
 torch.save(model.state_dict(), "best.pt")
 """
-    ended, _ = simulate(tmp_path, source, clients={"count": 1, "arrivals": [150]})
+    clients = {"count": 1, "arrivals": [8]}
+    ended, _ = simulate(tmp_path, source, clients)
     assert "disturbed" in (tmp_path / "run/summary.json").read_text(), ended.stderr
     assert ended.returncode == (in_loop != "pass") == ("load_into" in ended.stderr), ended.stderr

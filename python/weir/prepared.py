@@ -36,10 +36,10 @@ def prepare(
         loader: The DataLoader of all training data, a list of batches, or a stream of them. A
             script that draws its batches itself passes none, and loops with `range`.
         *schedulers: All learning rate schedulers of the optimisers.
-        keep: What survives a restart, besides the optimisers, the schedulers, the position in the
-            data and the small variables that the loop changes. It takes names of the loop's
-            variables or of their attributes, such as "self.bank"; dicts; and objects that can be
-            pickled.
+        keep: What every round saves for a restart, besides the optimisers, the schedulers and the
+            position in the data. The loop's other variables return as of the last validation. It
+            takes names of variables or of their attributes, such as "self.bank"; dicts; and objects
+            that can be pickled.
         ema: A moving average of the model that the script updates: a module, or a list of tensors.
         metrics: Whether reported metrics are better "up" or "down", where their names do not say
             so. The first one chooses the best model.

@@ -82,7 +82,7 @@ class Loop:
             keep,
             placement,
             metrics=self._metrics,
-            variables=CarriedVariables(frame, shared, by_steps=not boundaries.epoch),
+            variables=CarriedVariables(frame, shared, self._keep, by_steps=not boundaries.epoch),
             can_skip=can_skip,
         )
         self.site.exit_handler.end_training = self._end_training

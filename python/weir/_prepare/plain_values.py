@@ -1,13 +1,15 @@
-"""Pickles the small values of a script, such as numbers, lists of them, and random generators."""
+"""Pickles the small values of a script, such as its numbers, and summarises its arrays."""
 
 from __future__ import annotations
 
 import argparse
 import io
+import itertools
 import pickle
 import random
 import sys
 import types
+import zlib
 from collections import deque
 from typing import Any
 
@@ -17,6 +19,9 @@ import torch
 from weir._prepare.script_code import is_script_file
 
 _MAX_BYTES = 64 << 10
+_MAX_SAMPLED_VALUES, _MAX_SAMPLED_ITEMS = 1 << 14, 128
+# An object with one of these is a file, a connection, a source of data or a scheduler.
+_ACTIVE_METHODS = ("close", "finish", "__enter__", "__iter__", "__getitem__", "step")
 _PLAIN_MODULES = ("collections", "datetime", "pathlib", "argparse")
 _NAMED_KINDS = (type, types.FunctionType, types.BuiltinFunctionType)
 _PLAIN_KINDS = (np.generic, np.dtype, torch.dtype, torch.device, types.SimpleNamespace)
@@ -36,12 +41,51 @@ def dump(value: Any) -> bytes | None:
     return file.getvalue()
 
 
+def summarise_bulk(value: Any, size: int = _MAX_SAMPLED_VALUES) -> str | None:
+    """Returns a sample's checksum, or None unless a value has only arrays and plain values."""
+    try:
+        if is_array(value):
+            return _summarise_array(value, size)
+        if _is_scripts(type(value)):
+            value = vars(value)
+        if not (size and isinstance(value, list | tuple | deque | set | dict)):
+            return None
+        items = sample_items(value)
+        parts = [dump(x) or summarise_bulk(x, size // max(2, len(items))) for x in items]
+    except Exception:  # torch cannot sample every type
+        return None
+    return None if None in parts else f"{len(value)} {zlib.crc32(repr(parts).encode())}"
+
+
+def sample_items(items: Any) -> list[Any]:
+    """Returns some values from all over a container."""
+    values = items.values() if isinstance(items, dict) else items
+    return list(itertools.islice(values, 0, None, 1 + len(items) // _MAX_SAMPLED_ITEMS))
+
+
+def _summarise_array(array: Any, size: int) -> str:
+    count = array.size if isinstance(array, np.ndarray) else array.numel()
+    places = np.linspace(0, count - 1, min(count, max(size, 16)), dtype=np.int64)
+    if isinstance(array, np.ndarray):
+        return f"{array.shape} {zlib.crc32(array.flat[places].tobytes())}"
+    sample = array.detach().take(torch.from_numpy(places).to(array.device)).cpu()
+    writes = 0 if array.is_inference() else array._version
+    return f"{array.shape} {writes} {zlib.crc32(sample.view(torch.uint8).numpy().tobytes())}"
+
+
+def is_array(value: Any) -> bool:
+    """Returns whether a value is an ordinary tensor, or an array of numbers in memory."""
+    return is_dense(value) or (type(value) is np.ndarray and not value.dtype.hasobject)
+
+
 def restore(value: Any, saved: Any) -> bool:
     """Changes a value in place, since others may refer to it, and returns False if it cannot."""
     if isinstance(saved, _GeneratorState):
         saved.apply(value)
     elif isinstance(value, torch.nn.Module) and isinstance(saved, dict):
         value.load_state_dict(saved)
+    elif is_array(value) and is_array(saved) and value.shape == saved.shape:
+        (value if isinstance(value, np.ndarray) else value.data)[...] = saved
     elif type(value) is type(saved) and isinstance(value, dict | set):
         value.clear()
         value.update(saved)
@@ -73,6 +117,19 @@ def find_scope(value: Any) -> dict[Any, Any] | None:
     return getattr(value, "__dict__", None) if is_namespace or _is_scripts(kind) else None
 
 
+def find_library_scope(value: Any) -> dict[Any, Any] | None:
+    """Returns the attributes of a library's object that only keeps values, as a metric does."""
+    kind = type(value)
+    if issubclass(kind, torch.nn.Module):
+        return vars(value) if next(value.parameters(), None) is None else None
+    package = str(kind.__module__).partition(".")[0]
+    is_foreign = package != "weir" and package not in sys.stdlib_module_names
+    is_active = callable(value) or any(hasattr(kind, name) for name in _ACTIVE_METHODS)
+    # GradScaler has `step` too, and is the one such object that weir does not restore otherwise.
+    is_passive = not is_active or kind.__name__.endswith("GradScaler")
+    return getattr(value, "__dict__", None) if is_foreign and is_passive else None
+
+
 def _is_scripts(kind: type) -> bool:
     """Leaves out what has a `load_state_dict` that weir calls, or belongs to such an object."""
     file = getattr(sys.modules.get(kind.__module__), "__file__", None)
@@ -88,7 +145,7 @@ class _LimitedFile(io.BytesIO):
 
 
 class _Pickler(pickle.Pickler):
-    """Refuses arrays: a small one may belong to a large one, as labels do to their images."""
+    """Refuses arrays: they are saved together, since labels may belong to large images."""
 
     def reducer_override(self, value: Any) -> Any:
         kind = type(value)

@@ -385,7 +385,7 @@ class Timeline:
         if self._variables is not None:
             saved = state.get("variables")  # releases up to 0.9.0 have saved none
             is_restored = saved and self._variables.restore(saved)
-            if not is_restored and self._validations.passed > 0:
+            if not is_restored and (saved or self._validations.passed > 0):
                 self._validations.has_lost_variables = True
                 self._validations.judges |= bool(saved)
 
@@ -571,6 +571,8 @@ class Timeline:
             self._requests.held_weights.end_round(self._schedulers.optimizers)
             self._load_version()
             steps = 0
+        if self._variables is not None and round.request.end < self.boundary:
+            self._variables.record_round(round.request.end)
         report = Report(*self.losses.summarize(), steps, metrics=metrics)
         continues = self._requests.send_update(round.request, report, continues=continues)
         self.losses = Losses()
