@@ -75,7 +75,10 @@ class CarriedVariables:
 
     def record(self, position: int) -> None:
         """Runs after each validation. A restarted script begins its epoch with these values."""
-        small, large, summaries, caches = {}, {}, {}, set()
+        small: dict[VariablePath, Any] = {}
+        large: dict[VariablePath, Any] = {}
+        summaries: dict[VariablePath, Any] = {}
+        caches = set()
         for path, value in self._list_variables():
             # The arrays that a loop creates in its own variables are its batches and outputs.
             summary = self._summarise(value, takes_bulk=path in self._initial or len(path) > 2)
