@@ -1,7 +1,6 @@
 package record
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +8,7 @@ import (
 	"path/filepath"
 
 	"weir/internal/atomicfile"
+	"weir/internal/json"
 )
 
 // Hugging Face's from_pretrained loads a folder with model.safetensors and config.json. Every model
