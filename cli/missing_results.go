@@ -43,8 +43,7 @@ func checkWholeResult(l *record.Loaded, script delivery.Script) error {
 }
 
 // isMissingForAll reports whether a finding says that the run's own model, or the one that its config asks for, is missing.
-// So is the checkpoint of a script that has saved a machine's own model. The refusal of a minority
-// is what the norm bound is for.
+// A script that has saved a machine's own model lacks it too. The refusal of a minority is what the norm bound is for.
 func isMissingForAll(f finding.Finding) bool {
 	percent, _ := f.Evidence["percent"].(float64)
 	return f.Kind == "trainer:own_model" || f.Kind == finding.MissingModels || f.Kind == finding.UnknownMetric ||
