@@ -102,12 +102,18 @@ def test_a_restart_keeps_what_the_loop_has_changed_and_nothing_else(tmp_path, mo
     assert not is_restored and new["best"] == np.inf
 
 
+def assert_unchanged(variables):  # an `assert` adds variables to its function
+    assert not variables.has_changes()
+
+
 def test_a_flag_of_a_lost_cache_is_not_restored(tmp_path, monkeypatch):
     monkeypatch.setenv("WEIR_KEEP", str(tmp_path))
     cache, is_cached, best, losses = [], False, 1.0, []
     variables = CarriedVariables(sys._getframe(), [], by_steps=False)
+    assert_unchanged(variables)
     cache, is_cached, best, losses = [iter(())], True, 0.5, [0.5]  # noqa: F841
     variables.record(1)
+    assert variables.has_changes()
     assert [path[-1] for path in variables.state_dict()["values"]] == ["best", "losses"]
 
 

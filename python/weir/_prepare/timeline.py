@@ -331,6 +331,8 @@ class Timeline:
                 self._requests.requests.decline_round(self._requests.requests.slot)
                 self._request = None
         validations = self._validations
+        if validations.has_lost_variables and self._variables is not None:
+            validations.has_lost_variables = self._variables.has_changes()  # or it carries none
         self._site.record_end(is_complete=not validations.is_incomplete, judges=validations.judges)
         if validations.has_overwritten:
             self._site.record_save()

@@ -120,6 +120,10 @@ class CarriedVariables:
         if changed and self._unsaved_rounds >= interval:
             self.record(position)
 
+    def has_changes(self) -> bool:
+        """Returns whether the loop has changed a variable that existed before it."""
+        return any(self._summarise(self._read(path)) != x for path, x in self._initial.items())
+
     def state_dict(self) -> dict[str, Any]:
         """Returns what survives a restart."""
         for path in self._moving:
