@@ -111,8 +111,15 @@ func (t *taskScheduler[T]) updateWorkersReconnectedLocked(s *replica.State[T]) b
 func (t *taskScheduler[T]) updateHoldLocked(s *replica.State[T]) bool {
 	isStarting := t.Evaluate == 0 && cmp.Or(t.evaluator.queue.current, t.evaluator.queue.next) != nil
 	mayLackClient := t.isOnHold || isStarting && t.cfg.waitsForRounds() || len(t.attendance.held)+len(t.sessions.departedClients) > 0
-	t.isOnHold = mayLackClient && s.Ledger.Stopped() == "" && t.lacksPresentClient(s)
+	t.isOnHold = mayLackClient && s.Ledger.Stopped() == "" && !t.hasScriptValidated() && t.lacksPresentClient(s)
 	return t.isOnHold
+}
+
+// hasScriptValidated reports whether a prepared script has answered the current task. A hold would drop that answer. Asynchronous
+// rounds make later versions meanwhile, and after a pause no node has the validated one.
+func (t *taskScheduler[T]) hasScriptValidated() bool {
+	isAnswer := func(r *protocol.Result) bool { return r != nil && r.Failure == "" }
+	return t.cfg.Run.Problem.IsAsynchronous() && slices.ContainsFunc(slices.Collect(maps.Values(t.assignees)), isAnswer)
 }
 
 func (t *taskScheduler[T]) lacksPresentClient(s *replica.State[T]) bool {
@@ -297,6 +304,9 @@ func (t *taskScheduler[T]) isPartial(run *config.Config) bool {
 // results.
 func (t *taskScheduler[T]) mergeEvaluationResults(ctx context.Context) error {
 	t.dropRestartingAssignees()
+	if t.hasScriptValidated() { // a pause may end the nodes before a slower script has answered
+		maps.DeleteFunc(t.assignees, func(w *workerSession, r *protocol.Result) bool { return r == nil && w.isDraining })
+	}
 	for _, r := range t.assignees {
 		if r == nil {
 			return nil

@@ -179,7 +179,10 @@ func (w *worker[T]) connectComponents(random *rand.Rand) {
 		cfg: &w.Config, codec: w.codec, folder: &w.folder, leader: &w.leader, wakeups: &w.wakeups, timer: &w.timer,
 		outgoing: make(chan outgoingFrame), frameCopied: make(chan struct{}),
 	}
-	w.drain = drain[T]{cfg: &w.Config, wakeLoopAt: w.wakeups.wakeLoopAt, expediteHeartbeat: w.heartbeats.expedite}
+	w.drain = drain[T]{
+		cfg: &w.Config, wakeLoopAt: w.wakeups.wakeLoopAt, expediteHeartbeat: w.heartbeats.expedite,
+		isEvaluating: func() bool { return w.tasks.running.Evaluate > 0 },
+	}
 	w.stateStore = &stateStore{dir: w.Dir, run: &w.Run, log: w.Log, leader: &w.leader, currentStates: w.clientStates}
 	w.tasks = taskRunner[T]{
 		cfg: &w.Config, trainerLog: w.trainerLog, problem: w.problem, leader: &w.leader, models: &w.models, downloader: &w.downloader,

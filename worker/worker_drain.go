@@ -19,6 +19,7 @@ type drain[T vec.Float] struct {
 	cfg               *Config
 	wakeLoopAt        func(time.Time)
 	expediteHeartbeat func()
+	isEvaluating      func() bool
 
 	deadline   time.Time          // when a draining worker exits at the latest; zero unless it is draining
 	waitingFor []*hostedClient[T] // the clients whose rounds the drain still waits for
@@ -46,11 +47,13 @@ func (d *drain[T]) start(clients []*hostedClient[T]) bool {
 // all have left or the drain has timed out. A client still waiting for its model leaves at once.
 func (d *drain[T]) advance() bool {
 	before := len(d.waitingFor)
+	// A prepared script hands over its validation after its round, and no later process could repeat it for an older version.
+	owesValidation := d.cfg.Run.Problem.IsAsynchronous() && d.isEvaluating()
 	d.waitingFor = slices.DeleteFunc(d.waitingFor, func(c *hostedClient[T]) bool {
 		if len(d.cfg.Run.Clients.Durations) > 0 { // its update may have to wait for those of stopped workers
 			return !c.isComputing()
 		}
-		c.hasLeft = !c.isComputing() && c.Due() == nil
+		c.hasLeft = !c.isComputing() && c.Due() == nil && !owesValidation
 		return c.hasLeft
 	})
 	all := len(d.waitingFor) == 0

@@ -33,11 +33,11 @@ def lab(tmp_path, monkeypatch):
         local_hosts.cut_power(tmp_path / "lab", name, number)
 
 
-def start_until_second_epoch(lab, hosts):
+def start_until_second_epoch(lab, hosts, validation=""):
     """The second epoch is slow until the file go exists."""
     mark = f"open('{lab}/training', 'w').close()"
     step = f"epoch and not os.path.exists('{lab}/go') and ({mark}, time.sleep(1))"
-    write_script(lab.parent / "project", step=step)
+    write_script(lab.parent / "project", step=step, validation=validation)
     flags = [f"--hosts={hosts}", f"--port={random.randrange(24000, 28000, 4)}", "--env=A=s3cret"]
     command = [weir_binary(), "run", *flags, "--", sys.executable, "train.py"]
     run = subprocess.Popen(command, cwd=lab.parent / "project", stderr=subprocess.PIPE, text=True)
@@ -48,10 +48,15 @@ def start_until_second_epoch(lab, hosts):
     return run
 
 
-@pytest.mark.parametrize("is_followed", [False, pytest.param(True, marks=full)])
-def test_one_command_updates_a_run_that_trains_and_fetches_its_results(lab, is_followed):
+@pytest.mark.parametrize(
+    "is_followed, seconds",
+    [(False, 8), pytest.param(True, 8, marks=full), pytest.param(False, 60, marks=full)],
+)
+def test_one_command_updates_a_run_that_trains_and_fetches_its_results(lab, is_followed, seconds):
     project = lab.parent / "project"
-    with start_until_second_epoch(lab, "a,b") as run:
+    # a makes a version and leaves while b still validates. The pause waits 25 s for b.
+    validation = f"os.environ['MACHINE'] == 'b' and time.sleep({seconds})"
+    with start_until_second_epoch(lab, "a,b", validation) as run:
         if not is_followed:
             run.send_signal(signal.SIGINT)
         write_script(project, validation="open('edited', 'w').close()")
