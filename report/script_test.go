@@ -93,7 +93,7 @@ func TestAScriptsPageHasAllMachinesAndOnlyItsSections(t *testing.T) {
 
 func TestAScriptsPageHasItsCommandAndTheVerdictOfItsComparison(t *testing.T) {
 	l := prepareRun(t)
-	l.Summary.Gain = &record.Gain{SpeedUp: 1.8, DoubledSpeedUp: 2}
+	l.Summary.Gain = &record.GainEstimate{SpeedUp: 1.8, DoubledSpeedUp: 2}
 	const command, verdict = "weir run --hosts a,b --compare -- python train.py", "The machines did not pay."
 	must(t, record.Invocation{Command: command, Comparison: []string{"", "a table", verdict}, Verdict: verdict}.Write(l.Dir))
 	c, err := Compare([]*record.Loaded{l}, nil)

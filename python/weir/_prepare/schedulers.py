@@ -218,8 +218,12 @@ class TimelineSchedulers:
 
     def state_dict(self) -> dict[str, Any]:
         """Returns how far the schedulers have come."""
-        state = {"pattern": self._pattern, "position": self._position, "epochs": self._epochs}
-        state["boundary_rates"] = self._boundary_rates
+        state = {
+            "pattern": self._pattern,
+            "position": self._position,
+            "epochs": self._epochs,
+            "boundary_rates": self._boundary_rates,
+        }
         return state | ({"later": self._later.state_dict()} if self._later else {})
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
