@@ -450,13 +450,17 @@ def test_machines_train_at_one_rate_although_each_judges_its_own_value(tmp_path,
     assert first == second and first[-1] < 1
 
 
-def test_a_restart_does_not_cut_the_rate_of_its_epoch_twice(tmp_path):
+@pytest.mark.parametrize("before", ["optimizer.param_groups[0]['lr'] /= 2", "decay.step()"])
+def test_a_restart_does_not_cut_the_rate_of_its_epoch_twice(tmp_path, before):
     source = STEPS_AT_A_RATE.format(
-        before="optimizer.param_groups[0]['lr'] /= 2",
+        before=before,
         inside="if loader.step > 100 and not os.path.exists(mark := f'killed-{weir.machine}'): "
         "open(mark, 'w'), os._exit(9)",
         after="",
     )
+    if "decay" in before:
+        decay = "(decay := torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.5))"
+        source = source.replace("loader, plateau)", f"loader, {decay})")
     ended, _ = simulate(tmp_path, source)
     assert ended.returncode == 0 and (tmp_path / "killed-1").exists(), ended.stderr
     assert read_last_rates(tmp_path) == [[0.5, 0.25, 0.125, 0.0625]] * 2

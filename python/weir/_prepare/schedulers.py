@@ -61,6 +61,7 @@ class TimelineSchedulers:
         self._later: _LaterScheduler | None = None
         self._has_missed = self._sets_own_rate = False
         self._boundary_rates: dict[int, float] = {}  # by position, of the newest validations
+        self._opening_calls = _OpeningCalls()
         self._patches = ExitStack()
         for kind in {type(scheduler) for scheduler in self.all}:
             self._intercept(kind)
@@ -83,6 +84,7 @@ class TimelineSchedulers:
     def begin_iteration(self) -> None:
         """Runs before a step's first batch."""
         self._calls = []
+        self._opening_calls.end_opening()
         self.own_rates.accept()
 
     def begin_dry_iteration(self) -> None:
@@ -157,6 +159,8 @@ class TimelineSchedulers:
         if number <= self._epochs:
             return
         self._epochs = number
+        if is_scripts:
+            self._opening_calls.made.clear()
         for index, scheduler in enumerate(self.all):
             if scheduler in self._by_epoch:
                 if self._epochs % self._by_epoch[scheduler] == 0:
@@ -223,6 +227,7 @@ class TimelineSchedulers:
             "position": self._position,
             "epochs": self._epochs,
             "boundary_rates": self._boundary_rates,
+            "opening_calls": sorted(self._opening_calls.made),
         }
         return state | ({"later": self._later.state_dict()} if self._later else {})
 
@@ -231,6 +236,7 @@ class TimelineSchedulers:
         self._pattern = self._pattern if state["pattern"] is None else state["pattern"]
         self._position, self._epochs = state["position"], state["epochs"]
         self._boundary_rates = dict(state.get("boundary_rates", {}))
+        self._opening_calls.made = set(state.get("opening_calls", ()))
         if self._later is not None:
             self._later.load_state_dict(state["later"])
         self.own_rates.accept()
@@ -289,6 +295,8 @@ class TimelineSchedulers:
         has_value = len(call.args) > 1 or bool(call.keywords)
         if scheduler in self._by_epoch or (self.ignores_calls and not has_value):
             return None
+        if self._calls is None and not (self.is_validating or has_value):
+            return self._pass_through(call) if self._opening_calls.admit(index) else None
         if self._calls is None or self._follows_validation(index, has_value=has_value):
             return self._pass_through(call)
         if has_value:
@@ -304,6 +312,29 @@ class TimelineSchedulers:
         if not self.is_validating:
             return False
         return has_value if self._early_calls is not None else index not in (self._pattern or ())
+
+
+class _OpeningCalls:
+    """The schedulers that the script steps at the top of an epoch, before its batches.
+
+    A script that restarts, or leaves an epoch unfinished, comes to such a line once too often:
+    weir has restored that call, or has made it in place of the epoch's end.
+    """
+
+    def __init__(self) -> None:
+        self.made: set[int] = set()
+        """Those of the newest epoch, until the script ends an epoch itself."""
+        self._new: set[int] = set()
+
+    def admit(self, index: int) -> bool:
+        """Notes a call, and returns whether it is due."""
+        self._new.add(index)
+        return index not in self.made
+
+    def end_opening(self) -> None:
+        """Runs before an iteration."""
+        self.made |= self._new
+        self._new.clear()
 
 
 class _LaterScheduler:
