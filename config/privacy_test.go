@@ -173,7 +173,7 @@ func TestEveryFieldOfADescriptionIsClassified(t *testing.T) {
 		HFConfig: `{"id2label": {}}`, Order: []string{""}, OpenMetrics: true, FrozenDigest: "digest", WantsFinalModel: true,
 		Content: "digest", Rounds: 1, StartDigest: "digest", StartLoaded: []string{""}, StartMissing: []string{""}, Warnings: []string{""},
 		Choices: []kind.ResolvedSetting{{}}, Partition: "natural", ClientNames: []string{"Oslo"}, CodeDigest: "digest",
-		CanOverlap: true, Timeline: &problem.Timeline{}, DataSample: &problem.DataSample{}, HasLooseDirections: true,
+		CanOverlap: true, Timeline: &problem.Timeline{}, DataSample: &problem.DataSample{}, HasLooseDirections: true, Unsaved: "{}",
 	}
 	model := []string{"Dim", "Tensors", "Saved", "Order", "Rounds", "StartDigest", "StartLoaded", "StartMissing"}
 	for _, c := range []struct {
