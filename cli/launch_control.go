@@ -113,8 +113,11 @@ func startLaunch(ctx context.Context, term console.Terminal, l *launch.Launch, b
 	if err := b.Start(ctx); err != nil {
 		return explainUndoneStart(l, err)
 	}
-	_, err := fmt.Fprintf(term.Out, "%s is started\n", l.Name)
-	return err
+	fmt.Fprintf(term.Out, "%s is started\n", l.Name)
+	if results := l.ReadResults().Dir; l.IsDDP && results != "" {
+		return launch.ForgetFetchedJob(results)
+	}
+	return nil
 }
 
 // explainUndoneStart says what a failed start has left. "The change is undone" would seem to mean an update before it.

@@ -75,7 +75,9 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 			return err
 		}
 		kept := "the run keeps its config"
-		if len(c.Set) > 0 {
+		if l.IsFromRun && len(c.Set) == 0 { // its user has written no config of weir, but may have one for the script
+			kept = "the machines have all files of your folder as they are now"
+		} else if len(c.Set) > 0 {
 			kept += ", except for " + display.ReplaceUnprintable(strings.Join(c.Set, ", "))
 		}
 		fmt.Fprintf(term.Err, "weir: %s; %s\n", notice, kept)
@@ -162,6 +164,9 @@ func checkUpdatable(l *launch.Launch, results string, cfg config.Config, isExten
 	switch {
 	case s.StoppedBy == ending.Diverged:
 		next = adviseAfterDivergence(results, s)
+	case l.IsDDP:
+		next = "to train for longer, put a checkpoint from " + filepath.Join(results, launch.OutputFolder) +
+			" into your folder, and start a new run with --copy CHECKPOINT"
 	case s.StoppedBy == ending.Scripts:
 		next = runfolder.AdviseAfterScripts(results, cfg.Stop, s.Versions)
 	case !config.IsStopCondition(s.StoppedBy):

@@ -266,16 +266,17 @@ func formatWindow(seconds float64) string {
 }
 
 // formatCompression says how much the run's compressors have saved, or returns "".
-func formatCompression(s *record.Summary) (text string) {
-	for _, m := range s.Methods {
-		switch b := s.Bytes; {
-		case m.Section == "compress" && b.Up > 0 && b.UpUncompressed > 0:
-			text += fmt.Sprintf("; uploads compressed %s times", console.FormatNumber(float64(b.UpUncompressed)/float64(b.Up)))
-		case m.Section == "compress.down" && b.Down > 0 && b.DownUncompressed > 0:
-			text += fmt.Sprintf("; downloads compressed %s times", console.FormatNumber(float64(b.DownUncompressed)/float64(b.Down)))
+func formatCompression(s *record.Summary) string {
+	const minRatio = 1.1 // a model that is too small for compression saves only some zeros
+	format := func(section, name string, sent, dense uint64) string {
+		ratio := float64(dense) / float64(sent)
+		if sent == 0 || ratio < minRatio || !slices.ContainsFunc(s.Methods, func(m config.Method) bool { return m.Section == section }) {
+			return ""
 		}
+		return fmt.Sprintf("; %s compressed %s times", name, console.FormatNumber(ratio))
 	}
-	return text
+	return format("compress", "uploads", s.Bytes.Up, s.Bytes.UpUncompressed) +
+		format("compress.down", "downloads", s.Bytes.Down, s.Bytes.DownUncompressed)
 }
 
 // formatRecentMean describes a metric's Last10Mean, unless that says nothing.

@@ -138,7 +138,8 @@ func (c Config) listMethodTitles() (all []Method) {
 	add(c.Compress.MinParameters > 0, "compress", fmt.Sprintf("no compression below %d parameters", c.Compress.MinParameters))
 	add(c.lookupText("staleness.kind") != "constant", "staleness", c.describeDiscount())
 	add(c.Outer.Optimiser != outer.Default && c.Uses("outer.kind"), "outer", c.nameMethod("outer.kind", "outer %s"))
-	add(c.RaisesRate(), "outer", "the script's learning rate raised by up to that gain (outer.raise_rate)")
+	add(c.RaisesRate() && !c.Problem.IsDDP(), "outer", "the script's learning rate raised by up to that gain (outer.raise_rate)")
+	add(c.RaisesRate() && c.Problem.IsDDP(), "outer", "a lower learning rate with more momentum in long rounds (outer.raise_rate)")
 	add(c.lookupText("selection.kind") != "random", "selection", c.nameMethod("selection.kind", "selection by %s"))
 	add(c.Privacy.Enabled(), "privacy", "differential privacy for each "+c.lookupText("privacy.kind"))
 	return all

@@ -29,6 +29,9 @@ func Unfinish(dir string, records []string) error {
 	return removeFiles(dir, append([]string{summaryFile, ReportFile}, appendedFiles...)...)
 }
 
+// RemoveSummary makes a run's folder that of an unfinished run.
+func RemoveSummary(dir string) error { return removeFiles(dir, summaryFile) }
+
 // linkModels gives a record the periodic models of another, without a second copy where the disk allows that.
 func linkModels(from, to string) error {
 	names, err := fs.Glob(os.DirFS(from), modelsFolder+"/[0-9]*.safetensors")

@@ -53,8 +53,8 @@ type scriptExit struct {
 	Error string `json:"error"`
 }
 
-func (p *pool) locateExit(client int) string {
-	return filepath.Join(p.config.Logs, fmt.Sprint(client, exitSuffix))
+func locateExit(logs string, client int) string {
+	return filepath.Join(logs, fmt.Sprint(client, exitSuffix))
 }
 
 // recordExit notes how a prepared script has ended. If that fails, as on a full disk, the script has not ended well.
@@ -67,15 +67,20 @@ func (p *pool) recordExit(client int, failure error) {
 		exit.Error = problem.Brief(failure.Error())
 	}
 	if text, err := json.Marshal(exit); err == nil {
-		_ = atomicfile.WriteBytes(p.locateExit(client), text)
+		_ = atomicfile.WriteBytes(locateExit(p.config.Logs, client), text)
 	}
 }
 
 // forgetExit runs before a script starts, since the script then writes its files again.
 func (p *pool) forgetExit(client int) {
 	if p.run.IsPrepared && p.config.Logs != "" {
-		_ = os.Remove(p.locateExit(client)) // most starts find none
+		ForgetExit(p.config.Logs, client)
 	}
+}
+
+// ForgetExit removes from a folder of logs how a script has exited.
+func ForgetExit(logs string, client int) {
+	_ = os.Remove(locateExit(logs, client)) // most starts find none
 }
 
 // ReadScriptEndings returns what has become of each prepared script that has a log in the given folder.
@@ -87,7 +92,7 @@ func ReadScriptEndings(logs string) (all []ScriptEnding) {
 			continue
 		}
 		var exit scriptExit
-		e.HasExited = readSmallJSON(filepath.Join(logs, fmt.Sprint(e.Client, exitSuffix)), &exit)
+		e.HasExited = readSmallJSON(locateExit(logs, e.Client), &exit)
 		e.Error = exit.Error
 		if !readSmallJSON(filepath.Join(logs, fmt.Sprint(e.Client, OwnFolderSuffix), ScriptResultFile), &e.ScriptResult) {
 			e.ScriptResult = ScriptResult{}

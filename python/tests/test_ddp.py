@@ -221,6 +221,18 @@ def test_a_failed_job_resumes_from_the_files_of_rank_0(project, lab):
 
 
 @full
+def test_a_pause_is_not_taken_for_an_earlier_failure(project, lab):
+    assert run_weir(project, *list_host_arguments("a,b", "resume fail long")).returncode == 1
+    command = [weir_binary(), "launch", "start", "launches/train-1", "--wait"]
+    output = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
+    with subprocess.Popen(command, cwd=project, **output) as run:
+        assert any("local steps replace" in line for line in run.stdout)
+        assert run_weir(project, "launch", "pause", "launches/train-1").returncode == 0
+        said = run.stdout.read()
+    assert "is paused" in said and "a mistake" not in said and "Traceback" not in said, said
+
+
+@full
 @pytest.mark.parametrize("hosts, lost", [("a,b,c", 2), ("a,b", 0)])
 def test_a_lost_machine_ends_the_job(project, lab, hosts, lost):
     command, name = [weir_binary(), *list_host_arguments(hosts, "resume long")], "abc"[lost]
@@ -231,5 +243,7 @@ def test_a_lost_machine_ends_the_job(project, lab, hosts, lost):
         local_hosts.cut_power(lab, name, lost)
         errors = run.communicate(timeout=DEADLINE)[1]
     assert run.returncode == 1 and f"{name} is lost" in errors, errors
+    refused = run_weir(project, "launch", "start", "launches/train-1")
+    assert ("runs rank 0" in errors) == ("runs rank 0" in refused.stderr) == (lost == 0), errors
     (lab / "down" / name).unlink()
     assert all(r["first_epoch"] > 0 for r in resume(project))

@@ -38,6 +38,7 @@ def start_until_second_epoch(lab, hosts, validation=""):
     mark = f"open('{lab}/training', 'w').close()"
     step = f"epoch and not os.path.exists('{lab}/go') and ({mark}, time.sleep(1))"
     write_script(lab.parent / "project", step=step, validation=validation)
+    (lab.parent / "project" / os.fsdecode(b"latin\xe9.txt")).touch()
     flags = [f"--hosts={hosts}", f"--port={random.randrange(24000, 28000, 4)}", "--env=A=s3cret"]
     command = [weir_binary(), "run", *flags, "--", sys.executable, "train.py"]
     run = subprocess.Popen(command, cwd=lab.parent / "project", stderr=subprocess.PIPE, text=True)
@@ -65,7 +66,7 @@ def test_one_command_updates_a_run_that_trains_and_fetches_its_results(lab, is_f
     assert ended.returncode == 0 and "pausing train-1" in ended.stderr, ended.stderr
     assert "has lost the validation" not in ended.stderr
     assert is_followed or f"weir launch delete {LAUNCH} removes them" in ended.stderr
-    assert (project / "runs/train-1/output/edited").exists()
+    assert [file.name for file in (project / "runs/train-1/output").iterdir()] == ["edited"]
     page = (project / "runs/train-1/report.html").read_text()
     assert "weir run --hosts=a,b" in page and "s3cret" not in page
 

@@ -14,6 +14,7 @@ var (
 	secretNames = []string{
 		".env", ".env.*", ".envrc", "*.env", ".netrc", "_netrc", ".git-credentials", ".pypirc", ".npmrc", ".pgpass", ".s3cfg", ".boto",
 		"kaggle.json", "id_rsa", "id_dsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk", "*.p12", "*.pfx", "*.ppk",
+		"credentials", "credentials.json", "secrets.json", "secrets.toml", "secrets.yaml", "secrets.yml",
 	}
 	secretFolders = []string{".ssh", ".aws", ".azure", ".gnupg", ".kube", ".docker", ".kaggle", ".huggingface"}
 )

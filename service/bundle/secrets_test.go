@@ -11,6 +11,7 @@ func TestCredentialsTravelOnlyIfTheyAreNamed(t *testing.T) {
 	const header = "-----BEGIN OPENSSH PRIVATE " + "KEY-----\n"
 	secrets := map[string]string{
 		".ssh/config": "", "lib/.aws/credentials": "", ".netrc": "", "kaggle.json": "", "prod.env": "", "id_ed25519": "",
+		"credentials": "", "conf/secrets.yaml": "",
 		"deploy": header, "tls.pem": "a certificate\n" + header, "account.json": `{"private_key": "` + header,
 	}
 	others := map[string]string{

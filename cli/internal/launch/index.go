@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 
@@ -27,6 +28,9 @@ type indexEntry struct {
 	Stamp  string // changes when a trainer writes the file
 	IsCopy bool   `json:",omitzero"` // the file is of --copy, and so in no archive
 }
+
+// formatIndexKey joins the parts of a file's name. JSON cannot hold a name that is not UTF-8.
+func formatIndexKey(parts ...string) string { return strings.ToValidUTF8(path.Join(parts...), "?") }
 
 func stampFile(info fs.FileInfo) string { return fmt.Sprint(info.Size(), info.ModTime().UnixNano()) }
 
@@ -55,7 +59,7 @@ func installFiles(archive io.Reader, dir string, allowsLinks bool) error {
 	old, next := readIndex(dir), projectIndex{}
 	err := filepath.WalkDir(staging, func(from string, entry fs.DirEntry, err error) error {
 		name, _ := filepath.Rel(staging, from) // from is below staging
-		to, key := filepath.Join(dir, name), strings.ToValidUTF8(filepath.ToSlash(name), "?")
+		to, key := filepath.Join(dir, name), formatIndexKey(filepath.ToSlash(name))
 		switch _, missing := os.Lstat(to); {
 		case err != nil:
 		case entry.IsDir():

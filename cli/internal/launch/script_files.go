@@ -93,7 +93,7 @@ func (t writtenTree) visitWritten(index projectIndex, visit func(name string, in
 				return fs.SkipDir
 			}
 			return nil
-		case t.indexed != "" && index[path.Join(t.indexed, name)].Stamp == stampFile(info):
+		case t.indexed != "" && index[formatIndexKey(t.indexed, name)].Stamp == stampFile(info):
 			return nil
 		case info.Mode().IsRegular() || info.Mode()&fs.ModeSymlink != 0 || info.IsDir() && isEmptyFolder(file):
 			return visit(name, info)

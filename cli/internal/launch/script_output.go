@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"weir/cli/internal/delivery"
+	"weir/record"
 	"weir/trainer"
 )
 
@@ -181,6 +182,15 @@ func ListDeliveredFiles(dir string, s delivery.Script) map[string]int64 {
 		return nil
 	})
 	return sizes
+}
+
+// ForgetFetchedJob removes from a run's folder how an earlier job for DDP has ended. A later fetch may not replace that.
+func ForgetFetchedJob(dir string) error {
+	err := record.RemoveSummary(dir)
+	for _, s := range ReadFetchedScripts(dir, false) {
+		trainer.ForgetExit(filepath.Join(dir, savedFilesFolder, s.Worker, trainersFolder), s.Client)
+	}
+	return err
 }
 
 // ReadFetchedScripts returns the scripts of a fetched run whose back end has brought the files of all workers.

@@ -47,7 +47,7 @@ func TakeFiles(r io.Reader) error {
 		return nil //nolint:nilerr // the script has written nothing yet
 	}
 	err := writtenTree{dir: received}.visitWritten(nil, func(name string, info fs.FileInfo) error {
-		index[path.Join(bundle.FilesFolder, name)] = indexEntry{Stamp: stampFile(info)}
+		index[formatIndexKey(bundle.FilesFolder, name)] = indexEntry{Stamp: stampFile(info)}
 		return nil
 	})
 	text, jsonErr := json.Marshal(index)

@@ -75,7 +75,7 @@ func addSavedFiles(files map[string]string, owner, projectDir string, isPrivate 
 	index := readIndex(projectDir)
 	prefix := path.Join(savedFilesFolder, owner)
 	return addTree(files, prefix, filepath.Join(projectDir, bundle.FilesFolder), func(name string, info fs.FileInfo) bool {
-		isSaved := index[path.Join(bundle.FilesFolder, name)].Stamp != stampFile(info) && !strings.Contains(name, "__pycache__") &&
+		isSaved := index[formatIndexKey(bundle.FilesFolder, name)].Stamp != stampFile(info) && !strings.Contains(name, "__pycache__") &&
 			!strings.HasPrefix(name, trainer.LockFilePrefix)
 		if isSaved && isPrivate && index != nil {
 			files[prefix+withheldSuffix] = os.DevNull

@@ -63,8 +63,7 @@ func recordResumedCode(dir string, r record.Revision, notify func(string)) error
 		return err
 	}
 	if changes := after.DescribeChanges(); changes != nil && after.Newest().AfterVersion == r.AfterVersion {
-		notify(display.ReplaceUnprintable(changes[len(changes)-1]) +
-			": the new code makes all later versions, and if the run had some already, it makes them again")
+		notify(display.ReplaceUnprintable(changes[len(changes)-1]) + ": the run continues from there with the new code")
 	}
 	return after.Write(dir)
 }

@@ -20,6 +20,7 @@ from torch.optim.optimizer import (
 from weir._ddp.job import RankJob
 from weir._ddp.local_steps import LocalSteps
 from weir._ddp.rank import Rank
+from weir._ddp.rounds import RunEndedError
 from weir._prepare.rate_factor import wrap_closure
 from weir._protocol.connection import explain_error
 from weir._protocol.launch import report_failure
@@ -28,7 +29,7 @@ from weir._torch.parallel import unwrap
 from weir._torch.ranks import is_communication_error
 from weir._torch.tracing import is_compiling
 
-_CAUSE_TIMEOUT = 10.0  # in which weir learns of the failure that has broken a collective
+_CAUSE_TIMEOUT = 10.0  # in which weir ends a rank whose error only follows from the job's end
 
 
 def install_patches() -> None:
@@ -159,7 +160,7 @@ def _watch_exit(rank: Rank, job: RankJob) -> None:
     def report(
         kind: type[BaseException], error: BaseException, stack: TracebackType | None
     ) -> None:
-        if is_communication_error(error):
+        if is_communication_error(error) or isinstance(error, RunEndedError):
             time.sleep(_CAUSE_TIMEOUT)
         report_failure(job.rank, explain_error(error)[0])
         print_exception(kind, error, stack)

@@ -80,14 +80,17 @@ func (s *backend) renewJob(ctx context.Context, h *Hosts, in inspection) (inspec
 	if hasFinished || !slices.ContainsFunc(in, func(p processState) bool { return p.Role == workerRole && !isAlive(p) }) {
 		return in, nil
 	}
+	first := selectRole(h.Processes, workerRole)[0].Machine
 	if err := in.findInPhases(phaseUnreachable); err != nil {
-		return in, fmt.Errorf("%w\na job for DDP needs all of its machines: to train without that one, get the checkpoints with %s, "+
-			"and give them to a new run with --copy", err, s.FormatCommand("fetch"))
+		advice := "to train without that one, get the checkpoints with " + s.FormatCommand("fetch") + ", and give them to a new run with --copy"
+		if slices.ContainsFunc(in, func(p processState) bool { return p.Machine == first && !isAnswering(p) }) {
+			advice = "repeat this command when " + first + " is back. It runs rank 0, so the script's checkpoints are probably only there"
+		}
+		return in, fmt.Errorf("%w\na job for DDP needs all of its machines: %s", err, advice)
 	}
 	if err := h.stopJob(ctx, in); err != nil {
 		return in, err
 	}
-	first := selectRole(h.Processes, workerRole)[0].Machine
 	err := h.visitMachines(h.Processes, io.Discard, func(machine string, own []Process, _ io.Writer) error {
 		if machine != first {
 			files := h.newRemoteInput(ctx, first, "./weir launch step give-files")
