@@ -280,6 +280,9 @@ func (c *launchFetchCmd) reportOutcome(
 	if l.IsPrivate {
 		launch.PrintLoggedFindings(l.NameMachinesIn(term.Err), out, l.ShownFindings(), false)
 	}
+	if err != nil && outcome != nil && l.IsDDP { // as when the lost machine has had the only node
+		return errors.Join(err, explainFailedJob(l, out, nil, outcome))
+	}
 	if err != nil || l.Traits().Subject == launch.Sweep {
 		return errors.Join(outcome, err)
 	}
