@@ -72,3 +72,16 @@ func TestEarlierWarningsAreOnlyCounted(t *testing.T) {
 		t.Errorf("got %q", &out)
 	}
 }
+
+func TestAnUpdateOfAFinishedScriptAdvisesWhatWeirRunTakes(t *testing.T) {
+	results := t.TempDir()
+	if err := os.WriteFile(results+"/summary.json", []byte(`{"stopped_by": "steps"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for isDDP, want := range map[bool]string{false: "#train-for-longer", true: "--copy CHECKPOINT"} {
+		l := &launch.Launch{Spec: launch.Spec{IsFromRun: true, IsDDP: isDDP}}
+		if err := checkUpdatable(l, results, config.Config{}, false); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}

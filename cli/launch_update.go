@@ -167,6 +167,9 @@ func checkUpdatable(l *launch.Launch, results string, cfg config.Config, isExten
 	case l.IsDDP:
 		next = "to train for longer, put a checkpoint from " + filepath.Join(results, launch.OutputFolder) +
 			" into your folder, and start a new run with --copy CHECKPOINT"
+	case l.IsFromRun && !isExtended && (s.StoppedBy == ending.Scripts || s.StoppedBy == ending.Steps):
+		next = "the code after the script's loop cannot run again, so " + suggestLoading(results) +
+			". For more epochs, see docs/one-script.md#train-for-longer"
 	case s.StoppedBy == ending.Scripts:
 		next = runfolder.AdviseAfterScripts(results, cfg.Stop, s.Versions)
 	case !config.IsStopCondition(s.StoppedBy):
