@@ -82,7 +82,8 @@ func (s *backend) renewJob(ctx context.Context, h *Hosts, in inspection) (inspec
 	}
 	first := selectRole(h.Processes, workerRole)[0].Machine
 	if err := in.findInPhases(phaseUnreachable); err != nil {
-		advice := "to train without that one, get the checkpoints with " + s.FormatCommand("fetch") + ", and give them to a new run with --copy"
+		advice := "to train without that one, get the checkpoints with " + s.FormatCommand("fetch") +
+			", and give them to a new run with --copy"
 		if slices.ContainsFunc(in, func(p processState) bool { return p.Machine == first && !isAnswering(p) }) {
 			advice = "repeat this command when " + first + " is back. It runs rank 0, so the script's checkpoints are probably only there"
 		}
