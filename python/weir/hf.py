@@ -152,7 +152,9 @@ class Callback(transformers.TrainerCallback):
             options["follow_budget"] = {trainer.lr_scheduler: state.max_steps}
             # A warm-up that is given as a share fits any length.
             self._run._is_length_from_data = args.max_steps <= 0 and not _has_warm_up_share(args)
-        refuse_early_stopping(trainer.callback_handler.callbacks, self._run)
+        refuse_early_stopping(
+            trainer.callback_handler.callbacks, self._run.clients, is_over=self._run._ending.is_over
+        )
         if args.load_best_model_at_end:
             _warn_of_unloaded_model()
         options.setdefault("tokenizer", getattr(trainer, "processing_class", None))

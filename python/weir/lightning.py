@@ -130,7 +130,9 @@ class Callback(_LightningCallback):
         self._follows_budget = options.get("follow_budget") not in (None, False)
         if self._follows_budget:
             self._own_limits.enter_context(_lift_stop_tests(trainer.fit_loop))
-        refuse_early_stopping(trainer.callbacks, self._run)
+        refuse_early_stopping(
+            trainer.callbacks, self._run.clients, is_over=self._run._ending.is_over
+        )
         if self._run.clients > 1 and any(map(_selects_best, trainer.checkpoint_callbacks)):
             _warn_of_own_checkpoint()
         loaders = find_validation_data(trainer)

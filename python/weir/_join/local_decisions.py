@@ -16,18 +16,18 @@ from weir.machines import _is_declared
 
 if TYPE_CHECKING:
     from weir._torch.binding import Module
-    from weir.joined import Joined
 
 
-def refuse_early_stopping(callbacks: Iterable[Any], run: Joined) -> None:
+def refuse_early_stopping(callbacks: Iterable[Any], clients: int, *, is_over: bool) -> None:
     """Refuses a library's early stopping, which takes the clients out of the run one by one.
 
     Args:
         callbacks: The trainer's callbacks.
-        run: The script's run. A stage after its end is the script's own.
+        clients: The number of the run's clients.
+        is_over: Whether the run has ended. A later stage is the script's own.
 
     """
-    for callback in callbacks if run.clients > 1 and not run._ending.is_over else ():
+    for callback in callbacks if clients > 1 and not is_over else ():
         is_stopper = any(b.__name__.startswith("EarlyStopping") for b in type(callback).__mro__)
         if is_stopper and not _is_declared(callback):
             raise UnsupportedError(
