@@ -19,8 +19,7 @@ from weir._round.skipped_steps import SkippedSteps
 
 def test_early_stopping_is_refused_if_it_would_take_one_of_several_clients_out():
     def check(stopper, clients=2, is_over=False):
-        run = SimpleNamespace(clients=clients, _ending=SimpleNamespace(is_over=is_over))
-        refuse_early_stopping([SimpleNamespace(), stopper], run)
+        refuse_early_stopping([SimpleNamespace(), stopper], clients, is_over=is_over)
 
     kind = type("Patience", (type("EarlyStoppingCallback", (), {}),), {})
     check(kind(), clients=1)

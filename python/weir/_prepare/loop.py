@@ -14,8 +14,8 @@ from weir._prepare.average import find_averages
 from weir._prepare.boundaries import Boundaries
 from weir._prepare.data import SiteBatches, rewind_batches
 from weir._prepare.data_description import count_batches, describe_data
-from weir._prepare.habits import OwnModelWatch
 from weir._prepare.kept import adapt_kept
+from weir._prepare.own_model import OwnModelWatch
 from weir._prepare.placement import Placement
 from weir._prepare.refusals import check_arguments
 from weir._prepare.schedulers import TimelineSchedulers
