@@ -204,7 +204,8 @@ class TimelineRequests:
         self.exchange.store_model()
         if self._large_state is not None:
             self._large_state.record_update(request.end)
-        state = self.exchange.save_state(request.message["round"], describe_changes(self.module))
+        changes = describe_changes(self.module.index.model, self.module.list_changed_unsent())
+        state = self.exchange.save_state(request.message["round"], changes)
         fields = {"seconds": time.monotonic() - self._round_began} if self._follows_overlap else {}
         wants_change = continues and self._takes_changes and self.early_steps.takes_changes
         if wants_change:

@@ -9,15 +9,12 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import torch
 
 from weir._torch.tensors import Bound, saved_names
 from weir.machines import _is_declared
-
-if TYPE_CHECKING:
-    from weir._torch.binding import Module
 
 STATE_KEY = "weir.unsent"
 _MAX_VALUE_BYTES = 96 << 10  # weir can ask to retain the files of a state of up to 256 KiB
@@ -47,13 +44,12 @@ def describe_unsaved(model: Any, tensors: list[Bound], *, has_average: bool) -> 
     return {"unsaved": json.dumps(fields)} if any(fields.values()) else {}
 
 
-def describe_changes(module: Module) -> dict[str, Any]:
+def describe_changes(model: Any, changed: list[torch.Tensor]) -> dict[str, Any]:
     """Returns the fields for the client's state; none for a model that is sent whole.
 
     `values` has the tensors that training has changed, and `lacking` names one that is too large.
     """
-    changed = module.list_changed_unsent()
-    names = saved_names(module.index.model) if changed else {}
+    names = saved_names(model) if changed else {}
     values, lacking, spare = {}, [], _MAX_VALUE_BYTES
     for tensor in sorted(changed, key=lambda tensor: tensor.nbytes):
         for name in names.get(id(tensor), []):
