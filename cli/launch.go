@@ -31,17 +31,17 @@ type launchCmd struct {
 	Sweep      launchSweepCmd      `cmd:"" help:"Write the Kubernetes manifests of a sweep (experimental)."`
 	Site       launchSiteCmd       `cmd:"" help:"Write the Kubernetes manifests of a service's site (experimental)."`
 
-	Start  launchStartCmd  `cmd:"" help:"Check and submit a launch, or continue it."`
-	Wait   launchWaitCmd   `cmd:"" help:"Wait for a launch and fetch its results; fails if the run fails."`
-	Fetch  launchFetchCmd  `cmd:"" help:"Fetch the results so far."`
-	Status launchStatusCmd `cmd:"" help:"Show the state of a launched run."`
-	Scale  launchScaleCmd  `cmd:"" help:"Add or remove workers. Clients keep their state."`
-	Pause  launchPauseCmd  `cmd:"" help:"Stop the workers, and keep all finished rounds; start continues the run."`
-	Update launchUpdateCmd `cmd:"" help:"Send the edited code to a run that has failed or is paused, and continue it."`
-	Lead   launchLeadCmd   `cmd:"" help:"Make a node of a launched run the leader."`
-	Stop   launchStopCmd   `cmd:"" help:"End a launched run at its newest version."`
-	Delete launchDeleteCmd `cmd:"" help:"Remove a launch: its processes, their state, and its folder."`
-	Clean  launchCleanCmd  `cmd:"" help:"Remove ~/weir-copies, the data that machines have kept of weir run --copy."`
+	Start  launchStartCmd    `cmd:"" help:"Check and submit a launch, or continue it."`
+	Wait   launchWaitCmd     `cmd:"" help:"Wait for a launch and fetch its results; fails if the run fails."`
+	Fetch  launchFetchRunCmd `cmd:"" help:"Fetch the results so far."`
+	Status launchStatusCmd   `cmd:"" help:"Show the state of a launched run."`
+	Scale  launchScaleCmd    `cmd:"" help:"Add or remove workers. Clients keep their state."`
+	Pause  launchPauseCmd    `cmd:"" help:"Stop the workers, and keep all finished rounds; start continues the run."`
+	Update launchUpdateCmd   `cmd:"" help:"Send the edited code to a run that has failed or is paused, and continue it."`
+	Lead   launchLeadCmd     `cmd:"" help:"Make a node of a launched run the leader."`
+	Stop   launchStopCmd     `cmd:"" help:"End a launched run at its newest version."`
+	Delete launchDeleteCmd   `cmd:"" help:"Remove a launch: its processes, their state, and its folder."`
+	Clean  launchCleanCmd    `cmd:"" help:"Remove ~/weir-copies, the data that machines have kept of weir run --copy."`
 
 	Step launchStepCmd `cmd:"" hidden:""`
 }
@@ -228,13 +228,10 @@ type launchRunFlags struct {
 func (c *launchRunFlags) planRun(
 	term console.Terminal, s *launch.Spec,
 ) (cfg config.Config, p launch.Plan, project launch.Project, err error) {
-	if c.Name != "" {
-		c.Set = append(c.Set, "name="+strconv.Quote(c.Name))
-	}
-	if cfg, err = config.Load(c.Config, c.Set); err != nil {
+	if cfg, err = c.loadConfig(); err != nil {
 		return cfg, p, project, err
 	}
-	if err := cmp.Or(cfg.CheckRunsWithoutSites(), c.nameLaunch(s, cfg.Name)); err != nil {
+	if err := c.nameLaunch(s, cfg.Name); err != nil {
 		return cfg, p, project, err
 	}
 	prefix := s.Name + "-" // a process has the name of its pod
@@ -247,13 +244,31 @@ func (c *launchRunFlags) planRun(
 	if err != nil {
 		return cfg, p, project, err
 	}
-	s.IsPrivate, s.NodesReadData = cfg.Privacy.Enabled(), cfg.Evaluate.By == "node"
 	if s.Needs, err = c.estimateNeeds(cfg, c.Workers, c.launchFlags); err != nil {
 		return cfg, p, project, err
 	}
+	project, err = c.packRun(term, cfg, s)
+	return cfg, p, project, err
+}
+
+func (c *launchRunFlags) loadConfig() (config.Config, error) {
+	if c.Name != "" {
+		c.Set = append(c.Set, "name="+strconv.Quote(c.Name))
+	}
+	cfg, err := config.Load(c.Config, c.Set)
+	if err != nil {
+		return cfg, err
+	}
+	return cfg, cfg.CheckRunsWithoutSites()
+}
+
+// packRun adds to the spec what follows from the config, packs the run's files, and describes the run.
+func (c *launchRunFlags) packRun(term console.Terminal, cfg config.Config, s *launch.Spec) (launch.Project, error) {
+	s.IsPrivate, s.NodesReadData = cfg.Privacy.Enabled(), cfg.Evaluate.By == "node"
 	s.HasOwnData = s.Traits().NamesMachines && cfg.Clients.OwnData
-	if project, err = packLaunchedRun(c.Config, cfg, *s); err != nil {
-		return cfg, p, project, err
+	project, err := packLaunchedRun(c.Config, cfg, *s)
+	if err != nil {
+		return project, err
 	}
 	describeLaunchedRun(term, cfg)
 	if project.Warning != "" {
@@ -263,12 +278,12 @@ func (c *launchRunFlags) planRun(
 	if t, _ := cfg.Problem.Config.(program.Config); s.Needs.AssignsDevices && t.Threads+t.Processes == 0 && c.CPUs >= 2*c.GPUs {
 		fmt.Fprintf(term.Err, "weir: each trainer has one thread; to use all cores, add --set problem.threads=%d\n", c.CPUs/c.GPUs)
 	}
-	return cfg, p, project, nil
+	return project, nil
 }
 
 func packLaunchedRun(file string, cfg config.Config, s launch.Spec) (launch.Project, error) {
 	return launch.PackRun(file, cfg, s, func(root, path string) bool {
-		return isKeyOrResult(root, path) || s.HasOwnData && isTableFile(path)
+		return isKeyOrResult(root, path) || s.HasOwnData && !s.SendsTables && isTableFile(path)
 	})
 }
 

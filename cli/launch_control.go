@@ -155,9 +155,17 @@ type launchFetchCmd struct {
 	Out string `placeholder:"DIR" help:"Folder for the results (default: that of the last fetch, that of weir run, or runs/NAME-N)."`
 }
 
+type launchFetchRunCmd struct {
+	launchFetchCmd
+	Earlier string `name:"run" placeholder:"NAME" help:"For a launch with --cluster, fetch this earlier run of its machines into --out."`
+}
+
 // Run fetches the results so far.
-func (c *launchFetchCmd) Run(ctx context.Context, term console.Terminal) error {
+func (c *launchFetchRunCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
+		if c.Earlier != "" {
+			return fetchEarlierRun(ctx, term, l, b, c.Earlier, c.Out)
+		}
 		state, err := b.Observe(ctx)
 		if err != nil && l.Traits().SharesFiles && ctx.Err() == nil { // its files need no answer from the cluster
 			state, err = launch.State{}, nil
@@ -201,7 +209,8 @@ func (c *launchFetchCmd) fetchResultsLocked(
 	if out, err = c.chooseFolder(l); err != nil {
 		return "", err
 	}
-	if entries, _ := os.ReadDir(out); len(entries) > 0 && !launch.IsSameFile(out, l.ReadResults().Dir) { // a new folder has none
+	// The runs of a launch with roles follow each other, and the collector moves an earlier one aside.
+	if entries, _ := os.ReadDir(out); len(entries) > 0 && l.Roles == nil && !launch.IsSameFile(out, l.ReadResults().Dir) {
 		return "", console.Usagef("--out %s: is not empty: choose another", out)
 	}
 	incoming := filepath.Join(out, incomingFolder)
@@ -257,7 +266,7 @@ func collectFetched(term console.Terminal, l *launch.Launch, out string, stage l
 		fmt.Fprintf(term.Err, "weir: warning: %s missed the end of the run, so clients/ has the states of the last rounds there\n",
 			words.ShortList(late))
 	}
-	collect := &nodesCollectCmd{Dir: out, shown: l.ShownFindings(), omitsMethods: l.HasClientPerSlot()}
+	collect := &collector{Dir: out, shown: l.ShownFindings(), omitsMethods: l.HasClientPerSlot()}
 	collect.amend = func(incoming string) error { return settleDelivery(l, incoming, out, stage) }
 	collect.earlier = l.ReadEarlierFindings()
 	return cmp.Or(err, copyCodeRecord(l.Dir, incoming), collect.collect(term))
@@ -369,17 +378,37 @@ func printStartNote(term console.Terminal, l *launch.Launch) {
 
 func hasEnded(s record.Summary) bool { return ending.Reason(s.StoppedBy).IsFinal() }
 
-type launchStatusCmd struct{ launchArg }
+type launchStatusCmd struct {
+	launchArg
+	Processes bool `help:"Over ssh, say of each process whether it runs, with the end of its log after a failure. Fails unless all run."`
+}
 
 // Run shows what weir status shows.
 func (c *launchStatusCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
+		if c.Processes {
+			return printProcesses(ctx, term, b)
+		}
 		status, err := launchWatcher{launch: l, backend: b}.NewestStatus(ctx)
 		if err != nil {
 			return err
 		}
 		return printStatus(term.Out, status, web.ClientQuery{Page: 1})
 	})
+}
+
+// printProcesses also fails if a process has finished: job scripts wait with a loop on it.
+func printProcesses(ctx context.Context, term console.Terminal, b launch.Backend) error {
+	lister, hasProcesses := b.(launch.ProcessLister)
+	if !hasProcesses {
+		return console.Usagef("--processes is for a launch over ssh: leave it out")
+	}
+	processes := lister.ListProcesses(ctx)
+	fmt.Fprintln(term.Out, strings.Join(processes.Sentences, "\n"))
+	if processes.Alive < len(processes.Sentences) {
+		return errAlreadyReported
+	}
+	return nil
 }
 
 type launchStopCmd struct{ launchArg }

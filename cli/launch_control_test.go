@@ -67,7 +67,7 @@ func TestEarlierWarningsAreOnlyCounted(t *testing.T) {
 	var s record.Summary
 	s.AddFindings(finding.NewNote("old"), finding.NewNote("new"))
 	var out strings.Builder
-	(&nodesCollectCmd{earlier: s.Findings[:1]}).printWarnings(&out, &s)
+	(&collector{earlier: s.Findings[:1]}).printWarnings(&out, &s)
 	if want := "warning: new\nthe report also has 1 earlier warning\n"; out.String() != want {
 		t.Errorf("got %q", &out)
 	}

@@ -21,7 +21,7 @@ import (
 type launchSSHCmd struct {
 	Config   string   `arg:"" builtin:"" help:"The config of the run, a YAML file."`
 	Machines []string `arg:"" optional:"" help:"An ssh destination or alias for each worker, such as ada@10.0.0.1. The first ones run the nodes too; DESTINATION=ADDRESS says where the others reach such a machine."`
-	Hostfile string   `placeholder:"F" help:"A file with the machines, as for MPI or DeepSpeed. slots=N gives a machine N trainer processes."`
+	Hostfile string   `placeholder:"F" help:"A file with the machines, as for MPI or DeepSpeed. slots=N gives a machine N trainer processes. With --cluster, a file with the processes."`
 	Set      []string `sep:"none" placeholder:"KEY=VALUE" help:"Override one config key. May be repeated."`
 	Nodes    int      `placeholder:"N" help:"Number of coordinator nodes (default: 3, or 1 with fewer machines)."`
 	Name     string   `placeholder:"NAME" help:"Name of the launch (default: that of the run)."`
@@ -30,6 +30,8 @@ type launchSSHCmd struct {
 	Port     int      `placeholder:"N" help:"The first of four ports in a row for each node (default: 7001, 4222, 6222 and 8080)."`
 	Data     string   `placeholder:"DIR" help:"Folder of the data sets on the machines, absolute or in the home folder."`
 	shellFlags
+	roleFlags
+	SendTables bool `help:"With clients.own_data, also copy the tables that the config does not name."`
 
 	// Only weir run sets these.
 	isFromRun bool
@@ -40,19 +42,30 @@ func (launchSSHCmd) Help() string {
 	return `With no other flags than --set, --nodes and --out, the command also writes cluster.yaml, hosts and keys for scripts/cluster,
 into the current folder. With --out it then writes only those.
 
-Example:
+With --cluster, your own files decide which process runs where, and scale rewrites them. Repeating the command then replaces the
+launch, unless its workers train. The machines keep the run, and continue it with the new files.
+
+Examples:
 
   weir launch ssh train.yaml gpu1 gpu2 gpu3 --setup '. ~/venv/bin/activate'
+  weir launch ssh train.yaml --hostfile hosts --cluster cluster.yaml
   weir launch start launches/train`
 }
 
-// Run writes a launch. A command line that release 0.5.0 accepted writes the files that it did.
+// Run writes a launch, or the files from which scripts/cluster makes one.
 func (c *launchSSHCmd) Run(ctx context.Context, term console.Terminal) error {
+	if c.Cluster != "" {
+		return c.writeRolesLaunch(ctx, term)
+	}
+	if c.roleFlags != (roleFlags{}) {
+		return console.Usagef("--keys, --insecure and --dir need --cluster")
+	}
 	machines, err := c.resolveMachines(ctx, term)
 	if err != nil {
 		return err
 	}
-	hasLaunchFlags := c.Name+c.Data+c.Hostfile != "" || c.GPUs != 0 || c.Port != 0 || len(c.Env)+len(c.Secret)+len(c.Setup) > 0
+	hasLaunchFlags := c.Name+c.Data+c.Hostfile != "" || c.GPUs != 0 || c.Port != 0 || len(c.Env)+len(c.Secret)+len(c.Setup) > 0 ||
+		c.SendTables
 	hasAddresses := slices.ContainsFunc(c.Machines, func(m string) bool { return strings.Contains(m, "=") })
 	if hasLaunchFlags || hasAddresses {
 		return c.writeLaunch(term, machines)
@@ -136,6 +149,13 @@ func settleSlots(term console.Terminal, cfg config.Config, s launch.Spec) {
 	}
 }
 
+func (c *launchSSHCmd) newRunFlags(workers int) launchRunFlags {
+	return launchRunFlags{
+		Config: c.Config, modelFlags: modelFlags{Set: c.Set, Workers: workers},
+		launchFlags: launchFlags{Name: c.Name, Out: c.Out, CPUs: 1, GPUs: c.GPUs},
+	}
+}
+
 func (c *launchSSHCmd) writeLaunch(term console.Terminal, machines []launch.Machine) (err error) {
 	if c.Port < 0 || c.Port > math.MaxUint16-3 {
 		return console.Usagef("--port %d: must be between 1 and %d", c.Port, math.MaxUint16-3)
@@ -144,14 +164,11 @@ func (c *launchSSHCmd) writeLaunch(term console.Terminal, machines []launch.Mach
 		return err
 	}
 	s := launch.Spec{Kind: launch.SSHRun, Nodes: c.Nodes, Data: c.Data, Machines: machines, FirstPort: c.Port}
-	s.IsFromRun, s.Copies = c.isFromRun, c.copies
+	s.IsFromRun, s.Copies, s.SendsTables = c.isFromRun, c.copies, c.SendTables
 	if s.Environment, err = c.newEnvironment(); err != nil {
 		return err
 	}
-	run := launchRunFlags{
-		Config: c.Config, modelFlags: modelFlags{Set: c.Set, Workers: len(machines)},
-		launchFlags: launchFlags{Name: c.Name, Out: c.Out, CPUs: 1, GPUs: c.GPUs},
-	}
+	run := c.newRunFlags(len(machines))
 	cfg, plan, project, err := run.planRun(term, &s)
 	if err != nil {
 		return err

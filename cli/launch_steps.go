@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -13,9 +13,10 @@ import (
 	"weir/cli/internal/launch/slurm"
 	"weir/config"
 	"weir/internal/build"
+	"weir/service/bundle"
 )
 
-// launchStepCmd has the commands that pods, Slurm jobs and scripts/cluster call. Archives go to stdout.
+// launchStepCmd has the commands that pods, Slurm jobs and the machines of ssh run. Archives go to stdout.
 type launchStepCmd struct {
 	Unpack   stepUnpackCmd   `cmd:""`
 	Idle     stepIdleCmd     `cmd:""`
@@ -27,9 +28,8 @@ type launchStepCmd struct {
 	Place    stepPlaceCmd    `cmd:""`
 	Task     stepTaskCmd     `cmd:""`
 	End      stepEndCmd      `cmd:""`
-	Reassign stepReassignCmd `cmd:""` // for the scripts/cluster of release 0.5.0
-	Cluster  stepClusterCmd  `cmd:""`
 	Install  stepInstallCmd  `cmd:""`
+	LinkOwn  stepLinkOwnCmd  `cmd:""`
 	Await    stepAwaitCmd    `cmd:""`
 	Reach    stepReachCmd    `cmd:""`
 	Build    stepBuildCmd    `cmd:""`
@@ -99,10 +99,29 @@ func (c *stepPackageCmd) Run() error { return launch.UnpackPackage(c.Dir) }
 
 type stepInstallCmd struct {
 	Dir string `arg:""`
+	Own string `type:"path"` // the folder of the machine's own files
 }
 
 // Run unpacks the project on stdin.
-func (c *stepInstallCmd) Run() error { return launch.ReceiveProject(os.Stdin, c.Dir) }
+func (c *stepInstallCmd) Run() error {
+	if c.Own == "" {
+		return launch.ReceiveProject(os.Stdin, c.Dir)
+	}
+	if err := launch.UnlinkOwnFiles(c.Own, filepath.Join(c.Dir, bundle.FilesFolder)); err != nil {
+		return err
+	}
+	return launch.ReceiveProject(os.Stdin, c.Dir)
+}
+
+type stepLinkOwnCmd struct {
+	Dir string `arg:""`
+	Own string `arg:"" type:"path"`
+}
+
+// Run links the machine's own files into the project.
+func (c *stepLinkOwnCmd) Run() error {
+	return launch.LinkOwnFiles(c.Own, filepath.Join(c.Dir, bundle.FilesFolder))
+}
 
 type stepAwaitCmd struct {
 	Dir    string `arg:""`
@@ -252,32 +271,4 @@ func (c *stepEndCmd) Run(ctx context.Context, term console.Terminal) error {
 		}
 		return c.reportOutcome(ctx, term, l, b, job.CheckLastJob())
 	})
-}
-
-type stepReassignCmd struct {
-	Config  string   `arg:""`
-	Cluster string   `arg:""`
-	Out     string   `arg:""`
-	Set     []string `sep:"none"`
-	Before  []string
-	After   []string
-}
-
-// Run writes the cluster file for other workers, and prints a line FROM TO CLIENTS for each move.
-func (c *stepReassignCmd) Run(term console.Terminal) error {
-	cfg, err := config.Load(c.Config, c.Set)
-	if err != nil {
-		return err
-	}
-	if cfg.Clients.OwnData {
-		return console.Usagef("with clients.own_data, a client cannot leave the machine of its data: edit %s instead", c.Cluster)
-	}
-	text, moves, err := launch.ReassignInFile(c.Cluster, c.Before, slices.DeleteFunc(c.After, func(id string) bool { return id == "" }))
-	if err != nil {
-		return err
-	}
-	for _, m := range moves {
-		fmt.Fprintln(term.Out, m.From, m.To, m.Clients)
-	}
-	return os.WriteFile(c.Out, text, 0o666)
 }

@@ -23,10 +23,6 @@ type nodesCmd struct {
 	Rescue nodesRescueCmd `cmd:"" help:"Recover from one node after a majority has lost its data."`
 	Stop   nodesStopCmd   `cmd:"" help:"Stop the run. Every node writes its record."`
 	Retire nodesRetireCmd `cmd:"" help:"Remove a client that will not return from the run."`
-
-	// scripts/cluster calls these two.
-	Files   nodesFilesCmd   `cmd:"" hidden:""`
-	Collect nodesCollectCmd `cmd:"" hidden:""`
 }
 
 // operatorFlags are the flags of the commands with which an operator controls a run.

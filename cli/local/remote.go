@@ -13,7 +13,7 @@ import (
 	"weir/record"
 )
 
-// FetchedFolder holds what scripts/cluster has fetched of each process: a folder ID and a file ID.log.
+// FetchedFolder holds what a launch has fetched of each process: a folder ID and a file ID.log.
 const FetchedFolder = "state"
 
 // ErrNoRecord is returned by AssembleFetched if the record of no node was fetched.

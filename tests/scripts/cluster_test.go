@@ -5,7 +5,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -31,102 +30,37 @@ func pathWithWeir(t *testing.T) string {
 	return "PATH=" + bin + ":" + filepath.Dir(binary(t)) + ":" + os.Getenv("PATH")
 }
 
-// TestClusterDryRun_Long expects every command that would run, as a person would read it. What the hosts
-// file says is one word on the machine, whatever is in it: the shell there must see no command in
-// it.
-func TestClusterDryRun_Long(t *testing.T) {
-	suite.Long(t)
-	b := newBash(t, scriptsDir+"cluster", "WEIR=/opt/weir", pathWithWeir(t))
-	hosts, err := os.ReadFile("testdata/hosts")
-	if err != nil {
-		t.Fatal(err)
-	}
-	b.write(t, "hosts", string(hosts))
-	b.write(t, "cluster.yaml", local)
-	b.write(t, "my config.yaml",
-		"name: x # as in readme.txt\nclients: {count: 4}\nstop: {versions: 1}\n"+
-			"problem: {kind: program, command: [python, train.py], args: {file: \"parts/a.json\"}}\n")
-	b.write(t, ".gitignore", "parts\n*.txt\n")
-	for _, name := range []string{
-		"train.py", "my lib/net.py", "parts/a.json", "parts/b.json", "readme.txt", ".env", "keys/authority/ca.key",
-		"old keys/worker-2/nats.seed", "old keys/worker-2/identity.json", "result/versions.csv", "result/model.safetensors",
+func TestClusterDryRunPrintsTheCommandsOfWeir(t *testing.T) {
+	b := newBash(t, scriptsDir+"cluster", "WEIR=weir")
+	const write = "weir launch ssh a.yaml --hostfile=hosts --cluster=cluster.yaml --dir=weir --out=launches/hosts-weir "
+	for args, want := range map[string]string{
+		"start --config a.yaml --insecure": write + "--insecure\nweir launch start launches/hosts-weir",
+		"start --config a.yaml --resume --set name=b --set stop.time=1h": write + "--set=name=b --set=stop.time=1h\n" +
+			"weir launch update launches/hosts-weir --set=stop.time=1h",
+		"status --hosts lab/all --dir second": "weir launch status launches/lab-all-second --processes",
+		"remove w --config a.yaml --force":    "weir launch scale launches/hosts-weir --remove=w --force",
+		"collect --run first":                 "weir launch fetch launches/hosts-weir --out=collected --run=first",
 	} {
-		b.write(t, name, "")
-	}
-	for _, id := range []string{"node-1", "worker-1", "worker-2"} {
-		b.write(t, "keys/"+id+"/nats.seed", "secret")
-	}
-	var got strings.Builder
-	for _, args := range [][]string{
-		{"start", "--config", "my config.yaml"}, {"status"}, {"wait"}, {"watch"}, {"stop"}, {"collect", "--out", "what came"},
-	} {
-		got.WriteString("# " + strings.Join(args, " ") + "\n")
-		out := b.run(t, append([]string{"--dry-run"}, args...)...)
-		got.WriteString(strings.NewReplacer(b.dir, "/project", binary(t), "weir").Replace(out) + "\n")
-	}
-	const golden = "testdata/cluster.txt"
-	if *update {
-		if err := os.WriteFile(golden, []byte(got.String()), 0o644); err != nil {
-			t.Fatal(err)
+		if got := b.run(t, strings.Fields("--dry-run "+args)...); got != want+"\n" {
+			t.Errorf("%s: got\n%swant\n%s", args, got, want)
 		}
 	}
-	want, err := os.ReadFile(golden)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got.String() != string(want) {
-		t.Errorf("got\n%s\nwant\n%s", got.String(), want)
-	}
-	if regexp.MustCompile(`tar -C keys .*(worker-2.* ada@h1|node-1.* h2) `).MatchString(got.String()) {
-		t.Error("a machine gets keys that are not its own")
-	}
-	if !strings.Contains(got.String(), "-chf - ./.gitignore ./hosts './my lib/net.py' ./parts/a.json ./train.py |") {
-		t.Error("the machines get other files than the program's and those that the config names")
-	}
-	if _, err := os.Stat(filepath.Join(b.dir, "what came")); err == nil {
-		t.Error("a dry run has made a folder")
+	b.env = append(b.env, "WEIR=", "PATH=/usr/bin:/bin")
+	if got := b.run(t, "--dry-run", "stop"); !strings.Contains(got, " build -trimpath -o ") {
+		t.Errorf("without weir, the script runs\n%s", got)
 	}
 }
 
-// TestClusterBuilds_Long expects the binary built where none is given, and nothing left of it.
-func TestClusterBuilds_Long(t *testing.T) {
-	suite.Long(t)
-	temporary := t.TempDir()
-	b := newBash(t, scriptsDir+"cluster", "WEIR=", "TMPDIR="+temporary, pathWithWeir(t))
-	b.write(t, "hosts", "coordinator node-1 h1 --set clients.count=4\n") // the config alone does not match the cluster file
-	b.write(t, "cluster.yaml", local)
-	b.write(t, "run.yaml", "name: x\n")
-	if got := b.run(t, "--dry-run", "start", "--config", "run.yaml", "--insecure"); !strings.Contains(got,
-		"go build -trimpath -o "+temporary) {
-		t.Errorf("got\n%s", got)
-	}
-	if left, err := os.ReadDir(temporary); err != nil || len(left) > 0 {
-		t.Errorf("left behind: %v, %v", left, err)
-	}
-}
-
+// cli/testdata/launch.txtar has what weir itself refuses.
 func TestClusterRefuses(t *testing.T) {
 	b := newBash(t, scriptsDir+"cluster", "WEIR=/opt/weir")
-	b.write(t, "hosts", "coordinator node-1 h1\n")
-	b.write(t, "cluster.yaml", local)
-	b.write(t, "run.yaml", "name: x\n")
-	b.write(t, "twice", "coordinator node-1 h1\nworker node-1 h1\n")
-	b.write(t, "evil", "worker worker-1 -oProxyCommand=reboot\n")
-	b.write(t, "role", "boss node-1 h1\n")
 	b.refuse(t, "usage: scripts/cluster")
-	b.refuse(t, "unknown command or option begin", "begin")
+	b.refuse(t, "unknown command or option in: begin", "begin")
+	b.refuse(t, "unknown command or option in: add", "add")
 	b.refuse(t, "start needs --config and a file", "start")
-	b.refuse(t, "keys: has no folder node-1", "start", "--config", "run.yaml")
-	b.refuse(t, "--hosts none: there is no such file", "status", "--hosts", "none")
-	b.refuse(t, "twice:2: node-1: duplicate id", "status", "--hosts", "twice")
-	b.write(t, "crlf", "coordinator node-1 h1\r\n\r\nworker node-1 h1\r\n")
-	b.refuse(t, "crlf:3: node-1: duplicate id", "status", "--hosts", "crlf")
-	b.refuse(t, "evil:1: -oProxyCommand=reboot: must be an ssh destination", "status", "--hosts", "evil")
-	b.refuse(t, "role:1: boss: must be coordinator or worker", "status", "--hosts", "role")
-	b.refuse(t, "--set needs KEY=VALUE", "start", "--set", "name")
-	b.refuse(t, "are options of start", "stop", "--resume")
-	b.refuse(t, "--run is an option of collect", "stop", "--run", "x")
-	b.refuse(t, "--dir a b: must be a path", "status", "--dir", "a b")
+	b.refuse(t, "--set needs a value", "start", "--set")
+	b.refuse(t, "--resume is an option of start", "stop", "--resume")
+	b.refuse(t, "there is no launches/hosts-weir: start makes it", "status")
 	if help := b.run(t, "--help"); !strings.Contains(help, "Example: the file hosts") {
 		t.Error("--help shows no example")
 	}
@@ -149,22 +83,20 @@ func TestCluster_Full(t *testing.T) {
 	b.write(t, "data/problem.json", `{"A": [[[1]], [[1]], [[1]], [[1]]], "c": [[1], [2], [3], [4]], "theta0": [0]}`)
 	t.Cleanup(func() { b.command("stop").Run() }) //nolint:errcheck // it may have ended
 	start := []string{"start", "--config", "second.yaml", "--insecure"}
-	for _, id := range []string{"node-1", "worker-1", "worker-2"} {
-		if out := b.run(t, start...); !strings.Contains(out, id) {
-			t.Fatalf("%s was not started:\n%s", id, out)
-		}
+	b.run(t, start...)
+	first := b.run(t, "status")
+	b.run(t, start...)
+	if again := b.run(t, "status"); again != first {
+		t.Errorf("a second start has changed the processes from\n%sto\n%s", first, again)
 	}
-	if again := b.run(t, start...); strings.Count(again, "runs already") != 3 {
-		t.Errorf("a second start says:\n%s", again)
-	}
+	b.refuse(t, "second still runs", append(start, "--set", "name=third")...)
+	b.refuse(t, "node-1 still runs in runs/second", append(start, "--set", "name=third", "--hosts", "./hosts")...)
 	log := filepath.Join(machines, "h2/weir/worker-2.log")
 	await(t, "a round of worker-2 is committed", func() bool {
 		text, _ := os.ReadFile(log)
 		return strings.Contains(string(text), "committed")
 	})
-	if out := b.run(t, "stop"); strings.Count(out, "has ended") != 3 {
-		t.Errorf("stop says:\n%s", out)
-	}
+	b.run(t, "stop")
 	if out, err := b.command("status").CombinedOutput(); err == nil || strings.Count(string(out), "does not run") != 3 {
 		t.Errorf("status: %v\n%s", err, out)
 	}
@@ -184,57 +116,20 @@ func TestCluster_Full(t *testing.T) {
 	}
 }
 
-// TestClusterStartFails_Long expects a failure, with the reason, when the processes end at once.
+// TestClusterStartFails_Long expects a failure, with the reason, when the processes end at once. The shell on the
+// machine must see no command in what the host file says.
 func TestClusterStartFails_Long(t *testing.T) {
 	suite.Long(t)
-	b := newBash(t, scriptsDir+"cluster", "WEIR=./weir", "MACHINES="+t.TempDir(), pathWithWeir(t))
-	b.write(t, "weir", "#!/bin/sh\necho address already in use\nexit 1\n")
-	b.write(t, "hosts", "coordinator node-1 h1\n")
+	b := newBash(t, scriptsDir+"cluster", "WEIR="+binary(t), "MACHINES="+t.TempDir(), pathWithWeir(t))
+	b.write(t, "hosts", "coordinator node-1 h1 --wrong;true\n")
 	b.write(t, "cluster.yaml", local)
 	b.write(t, "run.yaml", tinyRun)
-	const want = "node-1 does not run: it has failed with exit status 1\n    address already in use\ncluster: see node-1 on h1\n"
-	for _, args := range [][]string{{"start", "--config", "run.yaml", "--insecure"}, {"wait"}} {
-		if out, err := b.command(args...).CombinedOutput(); err == nil || !strings.HasSuffix(string(out), want) {
+	want := regexp.MustCompile(`node-1 does not run: it has failed with exit status 2\n.*--wrong;true`)
+	for _, args := range [][]string{{"start", "--config", "run.yaml", "--insecure"}, {"status"}, {"wait"}} {
+		if out, err := b.command(args...).CombinedOutput(); err == nil || !want.Match(out) {
 			t.Errorf("%s: %v\n%s", args[0], err, out)
 		}
 	}
-}
-
-// A login node may have neither weir nor Go.
-func TestClusterIsControlledWithoutWeir_Long(t *testing.T) {
-	suite.Long(t)
-	machines := t.TempDir()
-	b := newBash(t, scriptsDir+"cluster", "WEIR="+binary(t), "MACHINES="+machines, pathWithWeir(t))
-	b.write(t, "hosts", "coordinator node-1 h1\nworker worker-1 h1\n") // the run waits for worker-2
-	b.write(t, "cluster.yaml", local)
-	b.write(t, "run.yaml", tinyRun)
-	bare, bin := b, t.TempDir()
-	for _, name := range []string{"weir", "go"} {
-		if err := os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\nexit 127\n"), 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
-	bare.env = slices.Concat(b.env, []string{"WEIR=", strings.Replace(pathWithWeir(t), "=", "="+bin+":", 1)})
-	compareWithWeir := func(verb string) {
-		want, wantErr := b.command(verb).CombinedOutput()
-		if got, err := bare.command(verb).CombinedOutput(); string(got) != string(want) || (err == nil) != (wantErr == nil) {
-			t.Errorf("%s: %v\n%s\nwith weir: %v\n%s", verb, err, got, wantErr, want)
-		}
-	}
-	t.Cleanup(func() { b.command("stop").Run() }) //nolint:errcheck // it may have ended
-	b.run(t, "start", "--config", "run.yaml", "--insecure")
-	compareWithWeir("status")
-	if out := bare.run(t, "stop"); out != "worker-1 has ended\nnode-1 has ended\n" {
-		t.Errorf("stop says:\n%s", out)
-	}
-	compareWithWeir("status")
-	compareWithWeir("wait")
-	statuses, err := filepath.Glob(filepath.Join(machines, "h1/weir/runs/*/worker-1.exit"))
-	if err != nil || len(statuses) != 1 {
-		t.Fatalf("files with the worker's exit status: %v, %v", statuses, err)
-	}
-	bash{dir: filepath.Dir(statuses[0])}.write(t, "worker-1.exit", "143\n")
-	compareWithWeir("status")
 }
 
 // TestClusterRunsTwice_Long begins in the folders of a release, which had one state folder for each process.
@@ -251,9 +146,7 @@ func TestClusterRunsTwice_Long(t *testing.T) {
 	start := []string{"start", "--config", "first.yaml", "--insecure"}
 	for _, name := range []string{"first", "second"} {
 		b.run(t, append(start, "--set", "name="+name)...)
-		if out := b.run(t, "wait"); strings.Count(out, "has finished") != 3 {
-			t.Errorf("wait says:\n%s", out)
-		}
+		b.run(t, "wait")
 		if out, err := b.command("status").CombinedOutput(); err == nil || strings.Count(string(out), "has finished") != 3 {
 			t.Errorf("a loop on status would never end: %v\n%s", err, out)
 		}
@@ -261,8 +154,9 @@ func TestClusterRunsTwice_Long(t *testing.T) {
 			t.Errorf("collect says:\n%s", out)
 		}
 	}
-	if out, err := b.command(start...).CombinedOutput(); err == nil || !strings.Contains(string(out), "the run first has ended") {
-		t.Errorf("the first run starts again: %v\n%s", err, out)
+	b.refuse(t, "the run first has ended", start...)
+	if out := b.run(t, "collect", "--run", "second", "--out", "again"); !strings.Contains(out, "the run second has ended at version 5") {
+		t.Errorf("collect --run says:\n%s", out)
 	}
 	if _, err := os.Stat(filepath.Join(machines, "h2/weir/state/worker-2")); err != nil {
 		t.Errorf("the release's run has not continued in its folders: %v", err)
@@ -272,27 +166,12 @@ func TestClusterRunsTwice_Long(t *testing.T) {
 		t.Errorf("the logs of the first run: %v\n%s", err, out)
 	}
 
-	// A folder with the user's own files gets only what releases wrote there.
+	// A folder with the user's own files gets only the logs and the nodes' records.
 	b.write(t, "mine/config.yaml", "mine")
 	b.run(t, "collect", "--out", "mine")
 	_, err := os.Stat(filepath.Join(b.dir, "mine/state/node-1/run/summary.json"))
 	if text, _ := os.ReadFile(filepath.Join(b.dir, "mine/config.yaml")); err != nil || string(text) != "mine" {
 		t.Errorf("the user's file is now %q; %v", text, err)
-	}
-}
-
-// newCopyingCluster returns a project whose processes fail at once, and the folder of its machine.
-func newCopyingCluster(t *testing.T, clients string) (project, machine bash, start func(...string) string) {
-	t.Helper()
-	machines := t.TempDir()
-	project = newBash(t, scriptsDir+"cluster", "WEIR=./weir", "MACHINES="+machines, pathWithWeir(t))
-	project.write(t, "weir", "#!/bin/sh\nexit 1\n")
-	project.write(t, "hosts", "coordinator node-1 h1\n")
-	project.write(t, "cluster.yaml", local)
-	project.write(t, "run.yaml", "problem: {kind: program, command: [python, train.py]}\nclients: "+clients+"\n")
-	return project, bash{dir: filepath.Join(machines, "h1/weir")}, func(flags ...string) string {
-		out, _ := project.command(append([]string{"start", "--config", "run.yaml", "--insecure"}, flags...)...).CombinedOutput()
-		return string(out)
 	}
 }
 
@@ -309,50 +188,44 @@ func (b bash) requireFiles(t *testing.T, want map[string]string) {
 	}
 }
 
-// start replaces what the config names and what it has written itself, and loses no other file.
+// A machine gets the project and its own keys. The project sees that machine's own files, and replaces none.
 func TestClusterKeepsAMachinesOwnFiles_Long(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	project, machine, start := newCopyingCluster(t, "{count: 4, own_data: true}")
-	for _, name := range []string{"train.py", "my lib/net.py", "edited.py", "settings.py", "data/train.csv", "sample.csv"} {
-		project.write(t, name, "first")
-	}
-	for _, name := range []string{"train.py", "settings.py", "data/train.csv"} {
-		machine.write(t, name, "own")
-	}
-	out := start()
-	for _, want := range []string{
-		"h1 keeps its own settings.py", "h1 had another train.py", "stay here (--send-tables copies them): data/train.csv sample.csv",
-	} {
-		if !strings.Contains(out, want) {
-			t.Errorf("start does not say %q:\n%s", want, out)
+	machines := t.TempDir()
+	b, machine := newBash(t, scriptsDir+"cluster", "WEIR="+binary(t), "MACHINES="+machines, pathWithWeir(t)), bash{dir: machines + "/h1/weir"}
+	b.write(t, "hosts", "coordinator node-1 h1 --fails-at-once\n")
+	b.write(t, "cluster.yaml", local)
+	b.write(t, "run.yaml", "problem: {kind: program, command: [python, train.py]}\nclients: {count: 4, own_data: true}\n")
+	bash{binary(t), b.dir, b.env}.run(t, "keys", "make", "cluster.yaml")
+	start := func(flags ...string) {
+		if out, _ := b.command(append([]string{"start", "--config", "run.yaml"}, flags...)...).CombinedOutput(); !strings.Contains(string(out),
+			"--fails-at-once") {
+			t.Fatalf("start says:\n%s", out)
 		}
 	}
-	machine.requireFiles(t, map[string]string{"train.py": "first", ".replaced/*/train.py": "own", "sample.csv": ""})
-	machine.write(t, "edited.py", "own")
-	for _, name := range []string{"train.py", "my lib/net.py", "edited.py"} {
-		project.write(t, name, "second")
+	for _, name := range []string{"train.py", "my lib/net.py", "data/train.csv", "sample.csv"} {
+		b.write(t, name, "first")
 	}
-	if out := start("--send-tables"); strings.Contains(out, "had another") {
-		t.Errorf("start does not know its own files:\n%s", out)
+	own := map[string]string{"train.py": "own", "my lib/site.py": "own", "data/train.csv": "own"}
+	for name, text := range own {
+		machine.write(t, name, text)
 	}
-	machine.requireFiles(t, map[string]string{
-		"train.py": "second", "my lib/net.py": "second", "sample.csv": "first", "edited.py": "own",
-		"settings.py": "own", "data/train.csv": "own",
-	})
-}
-
-// Release 0.4.0 copied the whole project, and kept no list.
-func TestClusterUpdatesTheFilesOfRelease040_Long(t *testing.T) {
-	suite.Long(t)
-	t.Parallel()
-	project, machine, start := newCopyingCluster(t, "{count: 4}")
-	project.write(t, "train.py", "")
-	project.write(t, "net.py", "second")
-	machine.write(t, "net.py", "first")
-	machine.write(t, "node-1.run", "runs/run")
+	project := bash{dir: machine.dir + "/runs/run/project/files"}
 	start()
-	machine.requireFiles(t, map[string]string{"net.py": "second", ".replaced/*/net.py": "first"})
+	project.requireFiles(t, map[string]string{
+		"train.py": "first", "my lib/site.py": "own", "data/train.csv": "own", "sample.csv": "", "keys/*/nats.seed": "", "keys/*/ca.key": "",
+	})
+	b.write(t, "train.py", "second")
+	start("--send-tables")
+	project.requireFiles(t, map[string]string{"train.py": "second", "my lib/site.py": "own", "data/train.csv": "first", "sample.csv": "first"})
+	machine.requireFiles(t, own)
+	if keys, _ := filepath.Glob(machine.dir + "/keys/*"); len(keys) != 1 {
+		t.Errorf("the machine has the keys %v", keys)
+	}
+	bash{binary(t), b.dir, b.env}.run(t, "launch", "delete", "--force", "launches/hosts-weir")
+	project.requireFiles(t, map[string]string{"train.py": ""})
+	machine.requireFiles(t, own)
 }
 
 // Workers come and go with one command each, and their clients keep their error feedback.
@@ -364,9 +237,7 @@ func TestClusterAddsAndRemovesWorkers_Full(t *testing.T) {
 		"aggregate: {kind: fedavg}\ncompress: {kind: topk, k: 2}\nstop: {versions: 100000}\n")
 	b.write(t, "hosts", "coordinator node-1 h1\nworker worker-1 h1 --emulate\nworker worker-2 h2 --emulate --log-level debug\n")
 	b.write(t, "cluster.yaml", local)
-	if out, err := exec.Command(binary(t), "keys", "make", b.dir+"/cluster.yaml", "--out", b.dir+"/keys").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	bash{binary(t), b.dir, b.env}.run(t, "keys", "make", "cluster.yaml")
 	t.Cleanup(func() { b.command("stop").Run() }) //nolint:errcheck // it may have ended
 	awaitRounds := func(log string, since int) int {
 		var text []byte
@@ -381,7 +252,7 @@ func TestClusterAddsAndRemovesWorkers_Full(t *testing.T) {
 	}
 	b.run(t, "start", "--config", "run.yaml")
 	awaitRounds("h2/weir/worker-2.log", 0)
-	b.refuse(t, "worker-9: hosts has no such worker", "remove", "worker-9", "--config", "run.yaml")
+	b.refuse(t, "hosts has no such worker", "remove", "worker-9", "--config", "run.yaml")
 	b.run(t, "add", "h3", "--config", "run.yaml")
 	awaitRounds("h3/weir/worker-3.log", 0)
 	b.run(t, "remove", "worker-1", "--config", "run.yaml")
@@ -410,10 +281,13 @@ func TestClusterResizeHarmsNoRun_Full(t *testing.T) {
 	b.write(t, "p.json", strings.Replace(problem, "4", "5", 1))
 	b.run(t, with("add", "h3")...)
 	b.run(t, with("start")...)
-	machines.requireFiles(t, map[string]string{"h1/weir/p.json": problem, "h3/weir/p.json": problem, "h3/prepared": "yes\n"})
+	const sent = "/weir/runs/run/project/files/p.json"
+	machines.requireFiles(t, map[string]string{"h1" + sent: problem, "h3" + sent: problem, "h3/prepared": "yes\n"})
 
-	b.write(t, "lost", "worker worker-2 h2\n")
-	b.run(t, "stop", "--hosts", "lost")
+	if out, err := exec.Command("sh", "-c", `kill -9 "$(cat "$0")"`, machines.dir+"/h2/weir/worker-2.pid").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	await(t, "worker-2 has ended", func() bool { return b.command("status").Run() != nil })
 	if err := os.RemoveAll(filepath.Join(machines.dir, "h2")); err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@
 package scripts
 
 import (
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,8 +15,6 @@ import (
 )
 
 const scriptsDir = "../../scripts/"
-
-var update = flag.Bool("update", false, "write the expected output anew")
 
 var binaryDir string // empty until a test needs the binary
 

@@ -26,7 +26,7 @@ type Backend interface {
 	Observe(ctx context.Context) (State, error)
 	// ControlRun runs a subcommand of weir nodes, such as stop, with the operator's keys.
 	ControlRun(ctx context.Context, command ...string) error
-	// Fetch copies the results into dir: those of a run as scripts/cluster collect unpacks them. The
+	// Fetch copies the results into dir: those of a run as local.AssembleFetched reads them. The
 	// error is a *MissingResults if only some processes' files are lacking.
 	Fetch(ctx context.Context, dir string, stage Stage) error
 	// CopyLogs appends the new part of each process's log to dir/ID.log.
@@ -45,6 +45,18 @@ type Backend interface {
 type Upgrader interface {
 	// Upgrade gives this build to the machines that have another one, and leaves their processes stopped.
 	Upgrade(ctx context.Context) error
+}
+
+// ProcessLister is a Backend that starts each process itself.
+type ProcessLister interface {
+	ListProcesses(ctx context.Context) ProcessList
+}
+
+// ProcessList is the state of a launch's nodes and workers.
+type ProcessList struct {
+	Sentences           []string // one for each process
+	Alive, AliveWorkers int
+	HasVersion          bool
 }
 
 // Launcher is what the package of a back end provides.
@@ -147,6 +159,10 @@ func (l *Launch) FormatCommand(verb string) string {
 
 // RefuseFinished returns the error of a command that would continue a finished run.
 func (l *Launch) RefuseFinished() error {
+	if l.Roles != nil {
+		return console.Usagef("the run %s has ended, and keeps its results: begin another with --set name=NEW, "+
+			"or continue it with %s --set stop.versions=N", l.Name, l.FormatCommand("update"))
+	}
 	return console.Usagef("%s has finished: fetch it with %s", l.Name, l.FormatCommand("wait"))
 }
 

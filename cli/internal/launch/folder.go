@@ -69,9 +69,11 @@ type Spec struct {
 	Data          string   // folder of the data sets under Slurm and ssh
 	SbatchOptions []string // further lines of the job script
 
-	Machines   []Machine `json:",omitempty"` // over ssh, of the first workers and of the nodes
-	FirstPort  int       `json:",omitzero"`  // of each node; 0 keeps the default ports
-	HasOwnData bool      `json:",omitzero"`  // the clients cannot change their machines
+	Machines    []Machine `json:",omitempty"` // over ssh, of the first workers and of the nodes
+	FirstPort   int       `json:",omitzero"`  // of each node; 0 keeps the default ports
+	HasOwnData  bool      `json:",omitzero"`  // the clients cannot change their machines
+	SendsTables bool      `json:",omitzero"`  // tables travel although the sites have their own data
+	Roles       *Roles    `json:",omitempty"` // over ssh, in place of Machines
 	// MaxClients is positive if each slot of a machine is a client of a prepared script. It is then clients.maximum.
 	MaxClients int `json:",omitzero"`
 	// IsFromRun marks a launch of weir run, from release 0.9.0 on. Its machines get weir's Python package.
@@ -174,13 +176,14 @@ func Create(dir string, s Spec, p Plan, project Project, write func(*Launch, Pro
 		} else if err != nil {
 			return nil, console.Usagef("--out %s: is neither empty nor the folder of a launch", dir)
 		}
-		// No machine has anything of such a launch, which may have come unasked with the files for scripts/cluster.
-		if old.Traits().NamesMachines && !old.HasSubmission() {
+		// No machine has anything of a launch that was never started, which may have come unasked with the files for
+		// scripts/cluster. Nor does a run with roles depend on its launch.
+		if old.Traits().NamesMachines && !old.HasSubmission() || old.Roles != nil && s.Roles != nil {
 			l.ID = old.ID
 			if s.Traits().Subject == Site {
 				l.ID = siteID
 			}
-			if err := old.removeOwnFiles(); err != nil {
+			if err := errors.Join(old.removeOwnFiles(), l.inheritFrom(old)); err != nil {
 				return nil, err
 			}
 			return l, l.writeFiles(project, write)
@@ -210,7 +213,7 @@ func Create(dir string, s Spec, p Plan, project Project, write func(*Launch, Pro
 	return l, nil
 }
 
-// removeOwnFiles removes what a launch that was never started has written, except its SpecFile.
+// removeOwnFiles removes what a launch has written of its project, except its SpecFile.
 func (l *Launch) removeOwnFiles() (err error) {
 	for _, name := range []string{ClusterFile, KeysFolder, ProjectFile, SourceConfigFile, record.CodeFile} {
 		err = errors.Join(err, os.RemoveAll(l.JoinPath(name)))

@@ -29,7 +29,11 @@ const (
 
 // BuildControlArgs returns the arguments of a subcommand of weir nodes, such as stop.
 func BuildControlArgs(configPath, clusterPath, keysDir string, command ...string) []string {
-	return slices.Concat([]string{"nodes"}, command, []string{"--config=" + configPath, "--cluster=" + clusterPath, "--keys=" + keysDir})
+	access := "--keys=" + keysDir
+	if keysDir == "" {
+		access = "--insecure"
+	}
+	return slices.Concat([]string{"nodes"}, command, []string{"--config=" + configPath, "--cluster=" + clusterPath, access})
 }
 
 // QueryStatus runs weir status through run, and returns nil if no node answers.

@@ -173,40 +173,22 @@ func UpdateKeys(path, keysDir string) error {
 	return err
 }
 
-// ReassignInFile returns a cluster file in which the clients of the workers named before are divided
-// among those named after. Other workers, and everything else in the file, stay as they are.
-func ReassignInFile(path string, before, after []string) ([]byte, []Move, error) {
-	cluster, err := config.LoadCluster(path)
-	if err != nil {
-		return nil, nil, err
-	}
-	var affected, others []config.Worker
-	for _, w := range cluster.Workers {
-		if slices.Contains(before, w.ID) || slices.Contains(after, w.ID) {
-			affected = append(affected, w)
-		} else {
-			others = append(others, w)
-		}
-	}
-	next, moves, err := Reassign(affected, after)
-	if err != nil {
-		return nil, nil, err
-	}
+// ReplaceWorkers returns the text of a cluster file with other workers. Everything else in the file stays as it is.
+func ReplaceWorkers(path string, workers []config.Worker) ([]byte, error) {
 	text, err := config.ReadFile(path)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	var file, fresh yaml.Node
-	if err := errors.Join(yaml.Unmarshal(text, &file), yaml.Unmarshal(formatCluster(nil, append(next, others...)), &fresh)); err != nil {
-		return nil, nil, err
+	if err := errors.Join(yaml.Unmarshal(text, &file), yaml.Unmarshal(formatCluster(nil, workers), &fresh)); err != nil {
+		return nil, err
 	}
-	workers := findValue(&file, "workers")
-	if workers == nil {
-		return nil, nil, console.Usagef("%s: has no workers", path)
+	old := findValue(&file, "workers")
+	if old == nil {
+		return nil, console.Usagef("%s: has no workers", path)
 	}
-	workers.Content = findValue(&fresh, "workers").Content
-	text, err = yaml.Dump(&file, yaml.WithIndent(2), yaml.WithLineWidth(-1))
-	return text, moves, err
+	old.Content = findValue(&fresh, "workers").Content
+	return yaml.Dump(&file, yaml.WithIndent(2), yaml.WithLineWidth(-1))
 }
 
 // findValue returns the value of a document's top-level key, or nil.

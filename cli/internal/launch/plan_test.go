@@ -1,10 +1,7 @@
 package launch
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 )
 
@@ -49,20 +46,6 @@ func TestReassignMovesFewClients(t *testing.T) {
 			if len(hosts) > 0 {
 				t.Fatalf("%d to %d workers: %v are not where the moves put them", before, after, hosts)
 			}
-		}
-	}
-}
-
-func TestReassignInFileKeepsTheRest(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "cluster.yaml")
-	text := "nodes: [{id: n, host: 127.0.0.1}] # mine\nworkers: [{id: a, clients: 0-3}, {id: later, clients: 4-9}]\n"
-	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
-		t.Fatal(err)
-	}
-	got, _, err := ReassignInFile(path, []string{"a"}, []string{"a", "b"})
-	for _, want := range []string{"# mine", `{id: a, clients: "0-1"}`, `{id: b, clients: "2-3"}`, `{id: later, clients: "4-9"}`} {
-		if err != nil || !strings.Contains(string(got), want) {
-			t.Errorf("no %s in\n%s%v", want, got, err)
 		}
 	}
 }

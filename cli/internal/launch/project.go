@@ -66,7 +66,7 @@ func PackRun(file string, cfg config.Config, s Spec, isExcluded ExcludeFunc) (Pr
 		root = string(p.Folder)
 	}
 	selection := bundle.Selection{IsShared: s.Traits().SharesFiles, IsExcluded: func(path string) bool { return isExcluded(root, path) }}
-	selection.SentApart = s.Copies
+	selection.SentApart, selection.MayLackNamedFiles = s.Copies, s.Roles != nil // such machines have files of their own
 	var warning string
 	if selection.Model, warning, err = findStartModel(string(cfg.Problem.Start), root, s); err != nil {
 		return Project{}, err

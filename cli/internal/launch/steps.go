@@ -43,6 +43,9 @@ func writeResults(
 ) error {
 	files, folders := map[string]string{}, []string{"run", "interim", record.ExportFolder}
 	var err error
+	if hasPublicLedger(dir) {
+		folders = append(folders, local.LedgerFolder)
+	}
 	if !isPrivate {
 		folders = append(folders, "clients", "models")
 		err = addTree(files, path.Join(savedFilesFolder, id, "trainers"), filepath.Join(dir, "trainers"),
@@ -68,6 +71,13 @@ func writeResults(
 		return err
 	}
 	return s.finish(files, true)
+}
+
+// hasPublicLedger reports whether a node has recorded a log that may leave it. With privacy.kind client, the log
+// holds the keys of the noise.
+func hasPublicLedger(dir string) bool {
+	text, err := config.ReadFile(filepath.Join(dir, "run", record.ConfigFile))
+	return err == nil && !strings.Contains(string(text), "kind: client")
 }
 
 // WriteFolder archives a folder.

@@ -41,10 +41,10 @@ func (l *Launch) SaveSubmission(s Submission) error {
 	return atomicfile.WriteBytes(l.JoinPath(SubmissionFile), text)
 }
 
-// HasSubmission reports whether the launch was ever submitted.
+// HasSubmission reports whether the launch was ever submitted. The machines of Roles may have had the run before.
 func (l *Launch) HasSubmission() bool {
 	_, err := os.Stat(l.JoinPath(SubmissionFile))
-	return !errors.Is(err, fs.ErrNotExist)
+	return l.Roles != nil || !errors.Is(err, fs.ErrNotExist)
 }
 
 // KubernetesPlace is where a command has first started or found a launch.

@@ -92,8 +92,8 @@ evaluate: {every: 1}
 END
 "$WEIR" keys make cluster.yaml >/dev/null
 
-expect 0 'worker-2 started' "$cluster" start --config first.yaml
-expect 0 'worker-1 has finished' "$cluster" wait
+expect 0 'first is started' "$cluster" start --config first.yaml
+expect 0 'first has ended' "$cluster" wait
 expect 1 'node-3 has finished' "$cluster" status # so that a loop on it ends
 expect 0 'first has ended at version 20' "$cluster" collect
 expect 0 '^node-2 worker-2 $' ssh 10.9.0.2 'find weir -name nats.seed -o -name ca.key | sort | cut -d/ -f3 | tr "\n" " "'
@@ -107,23 +107,24 @@ expect 0 . "$WEIR" predict machines.yaml collected/config.yaml --seeds 1
 cp collected/versions.csv "$work/first.csv"
 
 # A second run; a third cannot start beside it; stop and start continue it.
-expect 1 'the run first has ended' "$cluster" start --config first.yaml
-expect 0 'worker-2 runs' "$cluster" start --config first.yaml --set name=second --set stop.versions=100000000
-expect 1 'node-1 still runs in runs/second' "$cluster" start --config first.yaml --set name=third
+expect 2 'the run first has ended' "$cluster" start --config first.yaml
+expect 0 'second is started' "$cluster" start --config first.yaml --set name=second --set stop.versions=100000000
+expect 2 'second still runs' "$cluster" start --config first.yaml --set name=third
 timeout 120 sh -c 'until [ "$(ssh 10.9.0.3 cat weir/runs/second/node-3/run/versions.csv | wc -l)" -gt 5 ]; do sleep .5; done'
-expect 0 'node-3 has ended' "$cluster" stop
-expect 1 'worker-1 does not run: it was stopped' "$cluster" wait
+expect 0 'second is paused' "$cluster" stop
+expect 1 'worker-1 does not run: it was stopped' "$cluster" status
 expect 0 'second is unfinished' "$cluster" collect
+expect 1 'second is paused' "$cluster" wait
 cmp collected/earlier/first-1/versions.csv "$work/first.csv"
 expect 0 'loss' "$WEIR" evaluate collected
 
 # The finished run refuses another config, keeps its record, and can be trained further.
-expect 1 'configured for another run' sh -c '"$0" start --config first.yaml --resume --set seed=2; "$0" wait' "$cluster"
+expect 1 'configured for another run' "$cluster" start --config first.yaml --resume --set seed=2 --set stop.versions=30
 expect 0 . "$cluster" stop
 expect 0 'first has ended at version 20' "$cluster" collect --run first --out again
 cmp again/versions.csv "$work/first.csv"
 expect 0 started "$cluster" start --config first.yaml --resume --set stop.versions=30
-expect 0 'worker-1 has finished' "$cluster" wait
+expect 0 'first has ended' "$cluster" wait
 expect 0 'first has ended at version 30' "$cluster" collect --out again
 
 # A worker outlives the nodes while it exports the model.
@@ -163,7 +164,7 @@ weir.serve(Shift)
 END
 sed s/train.py/export.py/ first.yaml >export.yaml
 expect 0 started "$cluster" start --config export.yaml
-expect 0 'worker-1 has finished' "$cluster" wait
+expect 0 'export has ended' "$cluster" wait
 expect 0 'export has ended' "$cluster" collect --out exported
 expect 0 '[0-9]' cat exported/export/bias.txt
 
@@ -171,27 +172,30 @@ expect 0 '[0-9]' cat exported/export/bias.txt
 await_client() { # CLIENT WORKER
 	timeout 120 ssh 10.9.0.3 "until grep -qs 'committed.*client\": $1[,}]' weir/$2.log; do sleep .5; done"
 }
+stop_worker() { # WORKER
+	timeout 120 ssh 10.9.0.3 "kill \$(cat weir/$1.pid); until [ -s weir/runs/late/$1.exit ]; do sleep .5; done"
+}
 printf 'problem: {kind: none, dim: 10}\nclients: {count: 4, minimum: 2}\nstop: {time: 1h}\n' >late.yaml
 grep -v worker-2 hosts >now
-expect 0 'worker-1 runs' "$cluster" start --config late.yaml --hosts now
+expect 0 started "$cluster" start --config late.yaml --hosts now
 timeout 120 sh -c 'until [ "$(ssh 10.9.0.3 cat weir/runs/late/node-3/run/versions.csv | wc -l)" -gt 5 ]; do sleep .5; done'
-echo 'worker worker-2 10.9.0.3 --log-level debug' | tee -a now >one
-expect 0 'worker-2 started' "$cluster" start --config late.yaml --hosts now
+echo 'worker worker-2 10.9.0.3 --log-level debug' >>now
+expect 0 started "$cluster" start --config late.yaml --hosts now
 await_client 3 worker-2
-expect 0 'worker-2 has ended' "$cluster" stop --hosts one
+stop_worker worker-2
 cp cluster.yaml two-workers.yaml
 sed -i 's/clients: 2-3}/clients: 2}, {id: worker-3, clients: 3}/' cluster.yaml
-echo 'worker worker-3 10.9.0.3 --log-level debug' | tee -a now >one
+echo 'worker worker-3 10.9.0.3 --log-level debug' >>now
 expect 0 worker-3 "$WEIR" keys add cluster.yaml
-expect 0 'worker-3 started' "$cluster" start --config late.yaml --hosts now
+expect 0 started "$cluster" start --config late.yaml --hosts now
 await_client 3 worker-3
-expect 0 'worker-3 has ended' "$cluster" stop --hosts one
+stop_worker worker-3
 expect 0 retired "$WEIR" nodes retire 3 --config late.yaml --cluster cluster.yaml --keys keys/operator
-expect 0 'node-1 has ended' "$cluster" stop --hosts now
+expect 0 'late is paused' "$cluster" stop --hosts now
 mv two-workers.yaml cluster.yaml
 expect 0 . "$WEIR" keys add cluster.yaml
 
 # A program that fails is told from one that has finished.
-rm lib/net.py && ssh 10.9.0.1 rm weir/lib/net.py
+rm lib/net.py
 expect 1 'ModuleNotFoundError' sh -c '"$0" start --config first.yaml --set name=broken; "$0" wait' "$cluster"
 expect 0 . "$cluster" stop

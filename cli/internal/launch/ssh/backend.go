@@ -51,6 +51,9 @@ const maxOfflineTime = time.Hour
 
 // listHostProcesses returns the nodes, and every worker that the run has had.
 func (l layout) listHostProcesses() (all []Process) {
+	if l.Roles != nil {
+		return l.listRoleProcesses()
+	}
 	flags := launch.AddResumeFlag(l.Launch, "--job")
 	if path.IsAbs(l.Data) {
 		flags = append(flags, "--data="+l.Data)
@@ -87,17 +90,34 @@ func (l layout) listWorkerIDs() (ids []string) {
 
 func (s *backend) newHosts(l layout) *Hosts {
 	isRemoved := func(p Process) bool { return p.Role == workerRole && !slices.Contains(l.listWorkerIDs(), p.ID) }
-	return &Hosts{
+	h := &Hosts{
 		Term: console.Terminal{Out: io.Discard, Err: s.term.Err}, Run: s.run,
 		Processes:   slices.DeleteFunc(l.listHostProcesses(), isRemoved),
 		Dir:         l.NameRemoteFolder(),
 		ClusterFile: l.JoinPath(launch.ClusterFile), Keys: l.JoinPath(launch.KeysFolder),
-		runDir: launch.StateFolder, hasPackage: l.IsFromRun,
+		runDir: launch.StateFolder, projectDir: launch.ProjectFolder, hasPackage: l.IsFromRun,
 		settings: hostSettings{
-			Config: launch.ProjectFolder + "/" + record.ConfigFile, Trainer: l.Trainer, Source: l.Source, IsPrivate: l.IsPrivate,
-			DrainSeconds: l.DrainSeconds, Environment: l.Environment,
+			Trainer: l.Trainer, Source: l.Source, IsPrivate: l.IsPrivate, DrainSeconds: l.DrainSeconds, Environment: l.Environment,
 		},
 	}
+	if r := l.Roles; r != nil {
+		h.Processes, h.Dir, h.ClusterFile, h.Keys = l.listRoleProcesses(), r.Dir, r.ClusterFile, r.Keys
+		h.runDir, h.projectDir = r.RunFolder, r.RunFolder+"/"+launch.ProjectFolder
+	}
+	h.settings.Config = h.projectDir + "/" + record.ConfigFile
+	return h
+}
+
+// ListProcesses implements launch.ProcessLister.
+func (s *backend) ListProcesses(ctx context.Context) launch.ProcessList {
+	h := s.newHosts(s.layout)
+	in := h.inspectProcesses(ctx, h.Processes)
+	list := launch.ProcessList{Alive: len(in.selectProcesses(isAlive)), AliveWorkers: in.countAlive(workerRole), HasVersion: in.hasVersion()}
+	for _, p := range in {
+		_, sentence := in.describeProcess(p)
+		list.Sentences = append(list.Sentences, launch.MaskLines(sentence))
+	}
+	return list
 }
 
 // ReadStatus implements launch.StatusReader.
@@ -119,6 +139,9 @@ func (s *backend) installProject(ctx context.Context, machine string) error {
 	if err := s.installArchive(ctx, machine); err != nil {
 		return err
 	}
+	if h := s.newHosts(s.layout); s.Roles != nil {
+		return h.runRemotely(ctx, machine, nil, nil, h.inDir("./weir launch step link-own "+h.projectDir+" ."))
+	}
 	return s.installCopies(ctx, machine, launch.ProjectFolder)
 }
 
@@ -126,15 +149,18 @@ func (s *backend) installArchive(ctx context.Context, machine string) error {
 	h := s.newHosts(s.layout)
 	var out strings.Builder
 	err := h.runRemotely(ctx, machine, nil, &out,
-		fmt.Sprintf(`if grep -qs '^%s' %s/%s/%s; then echo has-project; fi`, s.UpdateDigest, h.Dir, launch.ProjectFolder, launch.UnpackedMarker))
+		fmt.Sprintf(`if grep -qs '^%s' %s/%s/%s; then echo has-project; fi`, s.UpdateDigest, h.Dir, h.projectDir, launch.UnpackedMarker))
 	if err != nil || strings.Contains(out.String(), "has-project") {
 		return err
 	}
 	if err := s.installWeir(ctx, machine); err != nil {
 		return err
 	}
-	return h.runRemotely(ctx, machine, newFileInput(s.JoinPath(launch.ProjectFile)), nil,
-		h.inDir("./weir launch step install "+launch.ProjectFolder))
+	command := "./weir launch step install " + h.projectDir
+	if s.Roles != nil {
+		command += " --own=."
+	}
+	return h.runRemotely(ctx, machine, launch.CopyFile(s.JoinPath(launch.ProjectFile)), nil, h.inDir(command))
 }
 
 // installWeir gives a machine's folder this build of weir, and for weir run the Python package that it contains.
@@ -160,7 +186,7 @@ func (h *Hosts) installBinary(ctx context.Context, machine string) error {
 	}
 	self, err := os.Executable()
 	if err == nil {
-		err = h.sendFile(ctx, machine, newFileInput(self), launch.BinaryFile, "755")
+		err = h.sendFile(ctx, machine, launch.CopyFile(self), launch.BinaryFile, "755")
 	}
 	if err != nil {
 		return err
@@ -177,8 +203,14 @@ func (s *backend) Start(ctx context.Context) error {
 	if _, err := s.FormatSecrets(); err != nil {
 		return err
 	}
+	if err := cmp.Or(s.reloadRoles(), s.locateStoredRun(ctx)); err != nil {
+		return err
+	}
 	h, isNew := s.newHosts(s.layout), !s.HasSubmission()
 	in := h.inspectProcesses(ctx, h.Processes)
+	if err := in.checkNoOtherRun(); err != nil {
+		return err
+	}
 	if s.IsDDP && !isNew {
 		var err error
 		if in, err = s.renewJob(ctx, h, in); err != nil {
@@ -204,7 +236,9 @@ func (s *backend) Start(ctx context.Context) error {
 		return err
 	}
 	err := s.installAndStart(ctx, h, processes)
-	if err == nil {
+	if lost := in.findInPhases(phaseUnreachable); err == nil && lost != nil && s.Roles != nil { // the user has asked for each process
+		return fmt.Errorf("%w\nthe processes of the other machines are started", lost)
+	} else if err == nil {
 		return nil
 	}
 	if isNew && s.IsFromRun {
@@ -365,11 +399,15 @@ func (s *backend) chooseAllResults(p Process) string {
 	if p.Role == nodeRole {
 		return "--private"
 	}
-	return fmt.Sprintf("--private=%t --project=%s", s.IsPrivate, launch.ProjectFolder)
+	h, isPrivate := s.newHosts(s.layout), fmt.Sprint(s.IsPrivate)
+	if s.Roles != nil { // the folder may be that of another run than the launch's
+		isPrivate = fmt.Sprintf("$([ -e %s/%s.public ] && echo false || echo true)", h.runDir, p.ID)
+	}
+	return fmt.Sprintf("--private=%s --project=%s", isPrivate, h.projectDir)
 }
 
-func formatResultsCommand(p Process, flags string) string {
-	return fmt.Sprintf("./weir launch step results %s %s/%[1]s %[3]s", p.ID, launch.StateFolder, flags)
+func (h *Hosts) formatResultsCommand(p Process, flags string) string {
+	return fmt.Sprintf("./weir launch step results %s %s/%[1]s %[3]s", p.ID, h.runDir, flags)
 }
 
 // fetchProcesses fetches the logs and the results of all processes.
@@ -381,12 +419,12 @@ func (s *backend) fetchProcesses(ctx context.Context, dir string, chooseFlags fu
 		if err != nil && slices.Contains(s.LostMachines, machine) {
 			return nil
 		} else if err == nil {
-			err = cmp.Or(s.WriteOrigin(dir, own[0].ID, path.Join(strings.TrimSpace(there.String()), launch.ProjectFolder)),
+			err = cmp.Or(s.WriteOrigin(dir, own[0].ID, path.Join(strings.TrimSpace(there.String()), h.projectDir)),
 				h.copyLogs(ctx, own, filepath.Join(dir, local.FetchedFolder)))
 		}
 		for _, p := range own {
 			if err == nil {
-				err = launch.FetchArchive(h.newRemoteInput(ctx, machine, formatResultsCommand(p, chooseFlags(p))).write, dir)
+				err = launch.FetchArchive(h.newRemoteInput(ctx, machine, h.formatResultsCommand(p, chooseFlags(p))), dir)
 			}
 		}
 		if err != nil {
@@ -416,19 +454,25 @@ func (s *backend) RunInWorkerFolder(ctx context.Context, worker string, out io.W
 
 // Scale implements launch.Backend.
 func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
+	if err := s.reloadRoles(); err != nil {
+		return err
+	}
 	resized, moves, err := s.planMachines(r)
 	if _, secretsErr := s.FormatSecrets(); err != nil || secretsErr != nil {
 		return cmp.Or(err, secretsErr)
 	}
 	h, in, err := s.inspectLaunch(ctx)
-	if err != nil {
+	if err = cmp.Or(err, in.checkNoOtherRun()); err != nil {
 		return err
 	}
 	if in, err = s.upgradeAndContinue(ctx, h, in); err != nil {
 		return err
 	}
-	resized.LostMachines = s.listLostMachines(in, r)
-	save := func(l *launch.Launch) error { return cmp.Or(l.Save(), layout{l}.writeCluster(), l.ReopenResults()) }
+	writeWorkers := layout.writeRoles
+	if s.Roles == nil {
+		resized.LostMachines, writeWorkers = s.listLostMachines(in, r), layout.writeCluster
+	}
+	save := func(l *launch.Launch) error { return cmp.Or(l.Save(), writeWorkers(layout{l}), l.ReopenResults()) }
 	var installed []string
 	err = h.changeWorkers(ctx, in, workerChange{
 		next: s.newHosts(layout{resized}).Processes, moves: moves, isForced: r.IsForced, keepsOthers: s.HasClientPerSlot(),
@@ -465,6 +509,9 @@ func (s *backend) Scale(ctx context.Context, r launch.Resize) error {
 	if s.HasClientPerSlot() {
 		s.retireClients(ctx, before)
 	}
+	if s.Roles != nil { // its user places the nodes
+		return nil
+	}
 	return s.replaceLostNodes(ctx)
 }
 
@@ -476,6 +523,14 @@ func (s *backend) planMachines(r launch.Resize) (*launch.Launch, []launch.Move, 
 	}
 	if s.HasOwnData {
 		return nil, nil, console.Usagef("with clients.own_data, a client cannot leave the machine of its data")
+	}
+	for _, destination := range r.Add {
+		if !destinationPattern.MatchString(destination) {
+			return nil, nil, console.Usagef("--add %s: must be an ssh destination, such as ada@10.0.0.1", destination)
+		}
+	}
+	if s.Roles != nil {
+		return s.planRoles(r)
 	}
 	grown, names := *s.Launch, s.listWorkerIDs()
 	findWorker := func(isPresent bool, name string) string {
@@ -496,9 +551,6 @@ func (s *backend) planMachines(r launch.Resize) (*launch.Launch, []launch.Move, 
 		names = slices.DeleteFunc(names, func(other string) bool { return other == id })
 	}
 	for _, destination := range r.Add {
-		if !destinationPattern.MatchString(destination) {
-			return nil, nil, console.Usagef("--add %s: must be an ssh destination, such as ada@10.0.0.1", destination)
-		}
 		if findWorker(false, destination) == "" {
 			grown.AddedMachines = append(slices.Clone(grown.AddedMachines), launch.Machine{Destination: destination})
 		}
@@ -526,18 +578,21 @@ func (s *backend) Delete(ctx context.Context, isForced bool) error {
 		return nil
 	}
 	h := s.newHosts(s.layout)
-	in := h.inspectProcesses(ctx, s.listHostProcesses())
+	in, folder := h.inspectProcesses(ctx, s.listHostProcesses()), h.Dir
+	if s.Roles != nil { // the machines keep their other runs, and their own files
+		folder += "/" + h.runDir
+	}
 	needed := slices.DeleteFunc(slices.Clone(in), func(p processState) bool { return slices.Contains(s.LostMachines, p.Machine) })
 	if err := cmp.Or(ctx.Err(), needed.findInPhases(phaseUnreachable)); err != nil && (!isForced || ctx.Err() != nil) {
 		return fmt.Errorf("%w\nnothing is deleted: --force skips that machine", err)
 	}
 	for _, own := range groupByMachine(in.selectProcesses(func(p processState) bool { return !isAnswering(p) })) {
-		fmt.Fprintf(s.term.Err, "weir: warning: %s does not answer, and keeps ~/%s\n", own[0].Machine, h.Dir)
+		fmt.Fprintf(s.term.Err, "weir: warning: %s does not answer, and keeps ~/%s\n", own[0].Machine, folder)
 	}
 	err := h.stopProcesses(ctx, in.selectProcesses(isAlive), io.Discard)
 	for _, own := range groupByMachine(in.selectProcesses(isAnswering)) {
 		if err == nil {
-			err = h.runRemotely(ctx, own[0].Machine, nil, nil, "rm -rf "+h.Dir)
+			err = h.runRemotely(ctx, own[0].Machine, nil, nil, "rm -rf "+folder)
 		}
 	}
 	return err
@@ -553,6 +608,9 @@ func (s *backend) Update(ctx context.Context, p launch.Project) error {
 		return fmt.Errorf("%w\nnothing is changed: an update needs all machines; give up a lost one with %s --remove MACHINE --force "+
 			"while the run is paused, or give a new launch the model as problem.start", err, s.FormatCommand("scale"))
 	}
+	if err := in.checkNoOtherRun(); err != nil {
+		return err
+	}
 	if err := h.stopProcesses(ctx, in.selectProcesses(isAlive), io.Discard); err != nil {
 		return err
 	}
@@ -563,7 +621,7 @@ func (s *backend) Update(ctx context.Context, p launch.Project) error {
 		return err
 	}
 	return h.visitMachines(h.Processes, io.Discard, func(machine string, own []Process, _ io.Writer) error {
-		summary := launch.StateFolder + "/$i/run/" + record.ResultFiles[1] // a node writes it again from its log
+		summary := h.runDir + "/$i/run/" + record.ResultFiles[1] // a node writes it again from its log
 		return h.runRemotely(ctx, machine, nil, nil, h.inDir(loopOver(own, "rm -f "+summary)))
 	})
 }

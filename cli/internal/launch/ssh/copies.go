@@ -44,7 +44,7 @@ func (s *backend) installThroughStore(ctx context.Context, machine, project stri
 	h := s.newHosts(s.layout)
 	runStep := func(verb string, write func(io.Writer) error, out io.Writer) error {
 		command := fmt.Sprintf(`./weir launch step copies %s "$home/%s" %s`, verb, store, project)
-		return h.runRemotely(ctx, machine, &input{write: write}, out, "home=$PWD; "+h.inDir(command))
+		return h.runRemotely(ctx, machine, write, out, "home=$PWD; "+h.inDir(command))
 	}
 	writeList := func(w io.Writer) error { return launch.WriteCopyList(w, files) }
 	var marks launch.LimitedBuffer

@@ -177,9 +177,9 @@ func (f scriptFetch) fetchFiles(ctx context.Context, scripts []delivery.Script) 
 func (f scriptFetch) fetchWorkerFiles(ctx context.Context, p Process, flags string) error {
 	command := "./weir launch step script-files " + p.ID + flags
 	if !f.RecordsExits {
-		command = formatResultsCommand(p, "--project="+launch.ProjectFolder)
+		command = f.hosts.formatResultsCommand(p, "--project="+launch.ProjectFolder)
 	}
-	return launch.FetchArchive(f.hosts.newRemoteInput(ctx, p.Machine, command).write, f.dir)
+	return launch.FetchArchive(f.hosts.newRemoteInput(ctx, p.Machine, command), f.dir)
 }
 
 // readSummaries returns the fetched summaries of the nodes that have ended the run.
@@ -205,7 +205,7 @@ func (f scriptFetch) fetchModels(ctx context.Context, summaries map[string]recor
 			if noRecord != nil || (summary.BestModel != nil) != needsBest {
 				continue
 			}
-			fetchErr := launch.FetchArchive(f.hosts.newRemoteInput(ctx, p.Machine, formatResultsCommand(p, "--private")).write, f.dir)
+			fetchErr := launch.FetchArchive(f.hosts.newRemoteInput(ctx, p.Machine, f.hosts.formatResultsCommand(p, "--private")), f.dir)
 			if fetchErr != nil { // a record without its models must not become the run's
 				err = errors.Join(err, fetchErr, os.RemoveAll(filepath.Join(fetched, p.ID)))
 			} else if hasEnded && !finding.Set(summary.Findings).Has(finding.MissingModels) {

@@ -1,5 +1,5 @@
 // Package ssh runs nodes and workers on machines that ssh reaches.
 //
-// Hosts starts, inspects and stops the processes. It serves the backend of weir launch ssh, and Script, which
-// has the commands of scripts/cluster.
+// Hosts starts, inspects and stops the processes, for the backend of weir launch ssh. A launch either gives each machine
+// a worker and the first ones a node, or takes the roles from its user's host file.
 package ssh

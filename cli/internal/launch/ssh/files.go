@@ -49,10 +49,18 @@ func ResolveMachines(ctx context.Context, run launch.Runner, args []string, node
 // writeFiles stores the project, and writes the cluster file and the keys.
 func (l layout) writeFiles(project launch.Project) error {
 	_, err := l.SaveProject(project)
-	return cmp.Or(err, l.writeCluster())
+	if err != nil || l.Roles == nil {
+		return cmp.Or(err, l.writeCluster())
+	}
+	l.UpdateDigest, err = launch.HashFile(l.JoinPath(launch.ProjectFile)) // the machines may have an earlier project
+	return err
 }
 
+// writeCluster leaves the cluster file of a launch with roles to its user.
 func (l layout) writeCluster() error {
+	if l.Roles != nil {
+		return nil
+	}
 	var nodes []config.Node
 	for _, id := range l.Plan.Nodes {
 		n := config.Node{ID: id, Host: l.locateNode(id).Address}

@@ -56,6 +56,9 @@ func ParseHostFile(text string) (entries []HostEntry, err error) {
 }
 
 func parseHostLine(words []string) (e HostEntry, err error) {
+	if len(words) > 2 && (words[0] == nodeRole || words[0] == workerRole) && !strings.Contains(words[1], "=") {
+		return e, fmt.Errorf("gives %s a role, which needs weir launch ssh --cluster FILE", words[1])
+	}
 	machine, address, hasAddress := strings.Cut(words[0], ":ifhn=") // MPICH's name for the address
 	e.Destination = machine
 	if host, slots, isFound := strings.Cut(machine, ":"); isFound && !strings.Contains(slots, ":") { // an IPv6 address has more colons

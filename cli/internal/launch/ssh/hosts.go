@@ -15,9 +15,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"weir/cli/internal/launch"
-
 	"weir/cli/console"
+	"weir/cli/internal/launch"
 	"weir/internal/words"
 )
 
@@ -50,13 +49,12 @@ type Process struct {
 
 // hostSettings say how the processes of a run are started.
 type hostSettings struct {
-	Config    string   // the config, relative to the machine's folder
-	Flags     []string // of every process
+	Config    string // the config, relative to the machine's folder
 	Trainer   string
 	Source    string
 	IsPrivate bool
 	// DrainSeconds is the workers' --drain, or 0 if they have their default.
-	DrainSeconds int `json:",omitzero"`
+	DrainSeconds int
 	launch.Environment
 }
 
@@ -68,27 +66,21 @@ type Hosts struct {
 	Dir         string // on each machine; needs no quotes
 	ClusterFile string
 	Keys        string // empty without keys
-	IsDryRun    bool   // commands are printed, and not run
 
-	runDir   string // the run's folder in Dir; needs no quotes
-	settings hostSettings
+	runDir, projectDir string // the folders of the run and of its project in Dir; they need no quotes
+	settings           hostSettings
 	// hasPackage says that Dir has weir's Python package.
 	hasPackage bool
 }
 
-// input is what a remote command reads.
-type input struct {
-	command string // writes the same, for a dry run
-	write   func(io.Writer) error
-}
+// input writes what a remote command reads.
+type input func(io.Writer) error
 
-func newFileInput(file string) *input { return &input{quoteWords("cat", file), launch.CopyFile(file)} }
-
-func newTextInput(text string) *input {
-	return &input{quoteWords("printf", "%s", text), func(w io.Writer) error {
+func newTextInput(text string) input {
+	return func(w io.Writer) error {
 		_, err := io.WriteString(w, text)
 		return err
-	}}
+	}
 }
 
 func quoteWords(list ...string) string {
@@ -100,8 +92,8 @@ func quoteWords(list ...string) string {
 }
 
 // newArchiveInput archives the named files and folders of dir.
-func newArchiveInput(dir string, names ...string) *input {
-	return &input{quoteWords(append([]string{"tar", "-C", dir, "-chf", "-"}, names...)...), func(w io.Writer) error {
+func newArchiveInput(dir string, names ...string) input {
+	return func(w io.Writer) error {
 		files := map[string]string{}
 		for _, name := range names {
 			files[name] = filepath.Join(dir, name)
@@ -111,12 +103,12 @@ func newArchiveInput(dir string, names ...string) *input {
 			}
 		}
 		return launch.WriteArchive(w, files)
-	}}
+	}
 }
 
 // newRemoteInput is the output of a command in the folder of another machine.
-func (h *Hosts) newRemoteInput(ctx context.Context, machine, command string) *input {
-	return &input{write: func(w io.Writer) error { return h.runRemotely(ctx, machine, nil, w, h.inDir(command)) }}
+func (h *Hosts) newRemoteInput(ctx context.Context, machine, command string) input {
+	return func(w io.Writer) error { return h.runRemotely(ctx, machine, nil, w, h.inDir(command)) }
 }
 
 // inDir makes the files of a command private. A prepared script returns to the login's umask for its own.
@@ -130,31 +122,18 @@ func buildSSHArgs(machine, command string) []string {
 }
 
 // runRemotely runs a shell command on a machine. It fails unless all the command's output has arrived.
-func (h *Hosts) runRemotely(ctx context.Context, machine string, in *input, out io.Writer, command string) error {
-	if h.IsDryRun {
-		return h.printCommand(machine, in, command)
-	}
+func (h *Hosts) runRemotely(ctx context.Context, machine string, in input, out io.Writer, command string) error {
 	marked := newMarkedOutput(out)
 	return h.callSSH(ctx, machine, in, marked, formatForLoginShell(marked.markCommand(command)))
 }
 
-// printCommand prints a command without its marks, as a person would type it.
-func (h *Hosts) printCommand(machine string, in *input, command string) error {
-	line := "ssh " + quoteWords(buildSSHArgs(machine, command)...)
-	if in != nil {
-		line = in.command + " | " + line
-	}
-	_, err := fmt.Fprintln(h.Term.Out, line)
-	return err
-}
-
-func (h *Hosts) callSSH(ctx context.Context, machine string, in *input, out *markedOutput, line string) (err error) {
+func (h *Hosts) callSSH(ctx context.Context, machine string, in input, out *markedOutput, line string) (err error) {
 	call := func(options ...string) error {
 		args := append(options, buildSSHArgs(machine, line)...)
 		if in == nil {
 			return h.Run(ctx, nil, nil, out, "ssh", args...)
 		}
-		return launch.PipeData(in.write, func(r io.Reader) error { return h.Run(ctx, nil, r, out, "ssh", args...) })
+		return launch.PipeData(in, func(r io.Reader) error { return h.Run(ctx, nil, r, out, "ssh", args...) })
 	}
 	// A terminal would change the bytes of an archive. OpenSSH before 7.6 refuses the option RemoteCommand, so
 	// it is given only if the user's config has one. ssh says so before it connects.
@@ -178,14 +157,11 @@ func (h *Hosts) runAfterSetup(ctx context.Context, machine string, out io.Writer
 		command = fmt.Sprintf(`export PYTHONPATH="${PYTHONPATH:+$PYTHONPATH:}$PWD/%s/%s" WEIR_BINARY="${WEIR_BINARY:-$PWD/%[1]s/%[3]s}"; %s`,
 			h.Dir, launch.PackageFolder, launch.BinaryFile, command)
 	}
-	switch setup, marked := secrets+h.settings.FormatSetup(), newMarkedOutput(out); {
-	case setup == "":
+	setup, marked := secrets+h.settings.FormatSetup(), newMarkedOutput(out)
+	if setup == "" {
 		return h.runRemotely(ctx, machine, nil, out, command)
-	case h.IsDryRun:
-		return h.printCommand(machine, newTextInput(formatSetupScript(setup, command)), runStdinCommand)
-	default:
-		return h.callSSH(ctx, machine, newTextInput(formatSetupScript(setup, marked.markCommand(command))), marked, runStdinCommand)
 	}
+	return h.callSSH(ctx, machine, newTextInput(formatSetupScript(setup, marked.markCommand(command))), marked, runStdinCommand)
 }
 
 func selectRole(processes []Process, role string) []Process {
@@ -221,9 +197,6 @@ func (h *Hosts) visitMachines(processes []Process, out io.Writer, visit func(mac
 	errs, outputs := make([]error, len(groups)), make([]bytes.Buffer, len(groups))
 	var visits errgroup.Group
 	visits.SetLimit(maxConnections)
-	if h.IsDryRun {
-		visits.SetLimit(1)
-	}
 	for i, own := range groups {
 		visits.Go(func() error {
 			errs[i] = visit(own[0].Machine, own, &outputs[i])
@@ -239,24 +212,18 @@ func (h *Hosts) visitMachines(processes []Process, out io.Writer, visit func(mac
 
 // prepareUpload returns content as the input of a command that stores it in the file $f.new, and fails unless
 // all of it has arrived.
-func (h *Hosts) prepareUpload(content *input) (in *input, command string, err error) {
-	if command = `cat >"$f.new"`; h.IsDryRun {
-		return content, command, nil
-	}
-	var whole bytes.Buffer
-	if err := content.write(&whole); err != nil {
+func prepareUpload(content input) (in input, command string, err error) {
+	var whole strings.Builder
+	if err := content(&whole); err != nil {
 		return nil, "", err
 	}
-	command += fmt.Sprintf(` && { [ $(wc -c <"$f.new") -eq %d ] || { echo "only a part of $f has arrived" >&2; false; }; }`, whole.Len())
-	return &input{write: func(w io.Writer) error {
-		_, err := w.Write(whole.Bytes())
-		return err
-	}}, command, nil
+	const store = `cat >"$f.new" && { [ $(wc -c <"$f.new") -eq %d ] || { echo "only a part of $f has arrived" >&2; false; }; }`
+	return newTextInput(whole.String()), fmt.Sprintf(store, whole.Len()), nil
 }
 
 // sendFile replaces a file atomically, since it may be in use.
-func (h *Hosts) sendFile(ctx context.Context, machine string, content *input, name, mode string) error {
-	in, store, err := h.prepareUpload(content)
+func (h *Hosts) sendFile(ctx context.Context, machine string, content input, name, mode string) error {
+	in, store, err := prepareUpload(content)
 	if err != nil {
 		return err
 	}
@@ -268,7 +235,7 @@ func (h *Hosts) sendFile(ctx context.Context, machine string, content *input, na
 // one to the next, since machines may share their home folder.
 func (h *Hosts) sendCluster(ctx context.Context, processes []Process) error {
 	for _, own := range groupByMachine(processes) {
-		err := h.sendFile(ctx, own[0].Machine, newFileInput(h.ClusterFile), launch.ClusterFile, "600")
+		err := h.sendFile(ctx, own[0].Machine, launch.CopyFile(h.ClusterFile), launch.ClusterFile, "600")
 		if err == nil && h.Keys != "" {
 			err = h.sendKeys(ctx, own[0].Machine, listIDs(own)...)
 		}
@@ -280,7 +247,7 @@ func (h *Hosts) sendCluster(ctx context.Context, processes []Process) error {
 }
 
 func (h *Hosts) sendKeys(ctx context.Context, machine string, owners ...string) error {
-	in, store, err := h.prepareUpload(newArchiveInput(h.Keys, owners...))
+	in, store, err := prepareUpload(newArchiveInput(h.Keys, owners...))
 	if err != nil {
 		return err
 	}
@@ -293,7 +260,8 @@ func (h *Hosts) copyLogs(ctx context.Context, processes []Process, dir string) e
 	return h.visitMachines(processes, io.Discard, func(machine string, own []Process, _ io.Writer) error {
 		for _, p := range own {
 			err := launch.AppendLog(dir, p.ID, func(w io.Writer, offset int64) error {
-				return h.runRemotely(ctx, machine, nil, w, fmt.Sprintf("l=%s/%s.log; [ ! -e $l ] || tail -c +%d $l", h.Dir, p.ID, offset+1))
+				return h.runRemotely(ctx, machine, nil, w,
+					fmt.Sprintf("l=%s/%s/%s.log; [ ! -e $l ] || tail -c +%d $l", h.Dir, h.runDir, p.ID, offset+1))
 			})
 			if err != nil {
 				return err

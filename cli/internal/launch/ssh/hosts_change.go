@@ -19,6 +19,8 @@ const (
 	reachTimeout = 15 * time.Second
 	// joinTimeout is how long a change watches its new workers. A slower trainer is no failure.
 	joinTimeout = time.Minute
+	// failedStartTime is how long a node that cannot start takes to exit.
+	failedStartTime = time.Second
 	// minReportedLoading is how long a prepared script may load before weir says that it waits for it.
 	minReportedLoading = 5 * time.Second
 	// usersReloadDelay lets the nodes read the new users, which they do every second.
@@ -72,7 +74,7 @@ func (h *Hosts) formatStart(p Process) string {
 	}
 	// A shell stays beside the process, to record its exit status.
 	start := fmt.Sprintf(`nohup sh -c '"$@" & echo $! >%s.pid; wait $!; echo $? >%s.exit' sh %s >>$o.log 2>&1 </dev/null &`,
-		p.ID, own, quoteWords(slices.Concat(args, h.settings.Flags, p.Flags)...))
+		p.ID, own, quoteWords(slices.Concat(args, p.Flags)...))
 	return fmt.Sprintf("i=%s s=%s o=%s; if %s; then echo $i runs already; else %s%s echo $i started; fi; ",
 		p.ID, h.runDir, own, isAliveCommand, prepare, start)
 }
@@ -122,7 +124,8 @@ func (h *Hosts) awaitWorkers(ctx context.Context, processes []Process) error {
 		if h.hasPackage && loading != nil && time.Since(began) > minReportedLoading { // only weir run sends the package
 			notes.PrintNew("the script is loading on " + words.ListMachines(loading))
 		}
-		return loading == nil || time.Since(began) > joinTimeout, nil
+		// Without any worker, only an answer or some time shows that the nodes have started.
+		return loading == nil && (status != nil || time.Since(began) > failedStartTime) || time.Since(began) > joinTimeout, nil
 	})
 }
 
@@ -235,7 +238,7 @@ func (h *Hosts) prepareMachines(ctx context.Context, all, added []Process, insta
 			err = install(ctx, p.Machine)
 		}
 		if err == nil {
-			err = h.sendFile(ctx, p.Machine, newFileInput(h.ClusterFile), launch.ClusterFile, "600")
+			err = h.sendFile(ctx, p.Machine, launch.CopyFile(h.ClusterFile), launch.ClusterFile, "600")
 		}
 	}
 	return err
@@ -265,9 +268,8 @@ func (h *Hosts) moveClients(ctx context.Context, processes []Process, moves []la
 		if from < 0 || to < 0 {
 			continue
 		}
-		files := h.newRemoteInput(ctx, processes[from].Machine,
-			fmt.Sprintf("./weir launch step hand-over %s/%s %s", h.runDir, m.From, m.Clients))
-		files.write = launch.VerifyInTransit(files.write)
+		files := launch.VerifyInTransit(h.newRemoteInput(ctx, processes[from].Machine,
+			fmt.Sprintf("./weir launch step hand-over %s/%s %s", h.runDir, m.From, m.Clients)))
 		if err := h.runRemotely(ctx, processes[to].Machine, files, nil,
 			h.inDir("./weir launch step receive "+h.runDir+"/"+m.To)); err != nil {
 			return fmt.Errorf("moving clients from %s to %s: %w", m.From, m.To, err)

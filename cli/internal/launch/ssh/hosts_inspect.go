@@ -25,14 +25,12 @@ import (
 const (
 	// isAliveCommand also sets p to the process's number.
 	isAliveCommand = `{ p=$(cat $i.pid 2>/dev/null) && ps -ww -p "$p" -o args= 2>/dev/null | grep -q -e "--id $i "; }`
-	// locateCommand sets s to the folder of the last run, and l to the log. Releases up to 0.3.0 had one
-	// folder, state.
-	locateCommand = `s=$(cat $i.run 2>/dev/null || echo state); l=$s/$i.log; [ -f $l ] || l=$i.log; `
 	// readReasonCommand prints the stop reason in the summary whose path follows.
 	readReasonCommand = `sed -n 's/^ *"stopped_by": *"\(.*\)".*/\1/p'`
-	// inspectCommand sleeps because the exit status is written a moment after the process has ended.
-	inspectCommand = locateCommand + `[ -f $l ] || continue; ` +
-		isAliveCommand + ` || { [ -s $s/$i.exit ] || sleep 1; ` + isAliveCommand + ` || p=; }; ` +
+	// inspectCommand reports on the run in the folder $r, unless the process is alive in another. Releases up to 0.3.0
+	// had one folder, state. The command sleeps because the exit status is written a moment after the process has ended.
+	inspectCommand = `s=$r; if ` + isAliveCommand + `; then s=$(cat $i.run || echo state); l=$s/$i.log; ` +
+		`else l=$s/$i.log; [ -f $l ] || continue; [ -s $s/$i.exit ] || sleep 1; ` + isAliveCommand + ` || p=; fi; ` +
 		`echo "process|$i|$s|$p|$(cat $s/$i.exit)|$(ls $s/$i/ending)|$(tail -n 1 $s/$i/run/versions.csv | cut -d , -f 1)|` +
 		`$(` + readReasonCommand + ` $s/$i/run/summary.json)"; ` +
 		`n=$(cat $s/$i.begin); tail -n +$((${n:-0} + 1)) $l | tail -n 8 | awk '{ print "|" $0 }'`
@@ -50,6 +48,7 @@ type processState struct {
 	isSaving            bool
 	version             uint64
 	endedBy, logEnd     string
+	otherRunDir         string // in which a process with this id is alive
 }
 
 // inspection has the state of each process, the nodes first.
@@ -61,11 +60,15 @@ func (h *Hosts) inspectProcesses(ctx context.Context, processes []Process) (all 
 	}
 	_ = h.visitMachines(processes, io.Discard, func(machine string, own []Process, _ io.Writer) error { // each state has its error
 		var out strings.Builder
-		err := h.runRemotely(ctx, machine, nil, &out, "exec 2>/dev/null; cd "+h.Dir+" || exit 0; "+loopOver(own, inspectCommand))
+		err := h.runRemotely(ctx, machine, nil, &out, "exec 2>/dev/null; cd "+h.Dir+" || exit 0; r="+h.runDir+"; "+
+			loopOver(own, inspectCommand))
 		for i := range all {
 			if all[i].Machine == machine {
 				all[i].err = err
 				all[i].parseReport(out.String())
+				if dir := all[i].runDir; dir != "" && dir != h.runDir {
+					all[i] = processState{Process: all[i].Process, otherRunDir: dir}
+				}
 			}
 		}
 		return nil

@@ -44,12 +44,15 @@ func (s *backend) controlNodes(ctx context.Context, h *Hosts, in inspection, out
 	if len(nodes) == 0 {
 		return fmt.Errorf("no node of %s runs: %s says more", s.Name, s.FormatCommand("wait"))
 	}
-	if err := h.sendKeys(ctx, nodes[0].Machine, launch.OperatorKeys); err != nil {
-		return err
+	keysDir, command := "", ""
+	if h.Keys != "" {
+		if err := h.sendKeys(ctx, nodes[0].Machine, launch.OperatorKeys); err != nil {
+			return err
+		}
+		keysDir = launch.KeysFolder + "/" + launch.OperatorKeys
+		command = "trap 'rm -r " + keysDir + "' EXIT; "
 	}
-	keysDir := launch.KeysFolder + "/" + launch.OperatorKeys
-	command := fmt.Sprintf("trap 'rm -r %s' EXIT; ./weir %s", keysDir,
-		quoteWords(launch.BuildControlArgs(h.settings.Config, launch.ClusterFile, keysDir, args...)...))
+	command += "./weir " + quoteWords(launch.BuildControlArgs(h.settings.Config, launch.ClusterFile, keysDir, args...)...)
 	return h.runRemotely(ctx, nodes[0].Machine, nil, out, h.inDir(command))
 }
 

@@ -139,13 +139,13 @@ func joinPorts(host string, ports nodePorts) (addresses []string) {
 }
 
 // newLastingInput ends with ctx. It keeps writing, since only a write notices that the command has ended first.
-func newLastingInput(ctx context.Context) *input {
-	return &input{write: func(w io.Writer) (err error) {
+func newLastingInput(ctx context.Context) input {
+	return func(w io.Writer) (err error) {
 		for err == nil && launch.AwaitDelay(ctx, launch.SignalPollInterval/5) == nil {
 			_, err = io.WriteString(w, "\n")
 		}
 		return err
-	}}
+	}
 }
 
 // firstLine hands over the first line of a command that continues to run.

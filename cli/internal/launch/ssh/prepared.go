@@ -95,7 +95,7 @@ const (
 
 func (s *backend) installFreshCopy(ctx context.Context, machine string) error {
 	h := s.newHosts(s.layout)
-	err := h.runRemotely(ctx, machine, newFileInput(s.JoinPath(launch.ProjectFile)), nil,
+	err := h.runRemotely(ctx, machine, launch.CopyFile(s.JoinPath(launch.ProjectFile)), nil,
 		h.inDir("rm -rf "+freshFolder+"; ./weir launch step install "+freshProject))
 	if err != nil {
 		return err

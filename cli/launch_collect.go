@@ -25,8 +25,7 @@ import (
 )
 
 const (
-	// incomingFolder is where scripts/cluster collect unpacks what it fetches, so that a failed
-	// attempt changes no result.
+	// incomingFolder is where a fetch unpacks its files, so that a failed attempt changes no result.
 	incomingFolder = ".incoming"
 	// collectedListFile names, on one line each, the files and folders that collect has written.
 	collectedListFile = ".collected"
@@ -34,8 +33,9 @@ const (
 	earlierRunsFolder = "earlier"
 )
 
-type nodesCollectCmd struct {
-	Dir string `arg:"" help:"The folder into which scripts/cluster has fetched the results."`
+// collector makes a run folder of the files that a launch has fetched.
+type collector struct {
+	Dir string
 
 	shown *finding.Shown // those that need no repeating; may be nil
 	// earlier are the findings that another command has printed. They are only counted.
@@ -46,15 +46,8 @@ type nodesCollectCmd struct {
 	omitsMethods bool
 }
 
-// Run makes a run folder of the files that scripts/cluster has fetched.
-func (c *nodesCollectCmd) Run(term console.Terminal) error {
-	if err := c.collect(term); !errors.Is(err, errForeignFile) { // releases wrote only the logs and records, into any folder
-		return err
-	}
-	return nil
-}
-
-func (c *nodesCollectCmd) collect(term console.Terminal) error {
+// collect assembles what has arrived in the incomingFolder, and moves it into c.Dir.
+func (c *collector) collect(term console.Terminal) error {
 	incoming := filepath.Join(c.Dir, incomingFolder)
 	defer os.RemoveAll(incoming) //nolint:errcheck // the machines still have these files
 	origins, err := takeOrigins(filepath.Join(incoming, local.FetchedFolder))
@@ -98,7 +91,7 @@ func (c *nodesCollectCmd) collect(term console.Terminal) error {
 	return err
 }
 
-func (c *nodesCollectCmd) printWarnings(out io.Writer, s *record.Summary) {
+func (c *collector) printWarnings(out io.Writer, s *record.Summary) {
 	shown, omitted := cmp.Or(c.shown, new(finding.Shown)), 0
 	for _, f := range s.ListFindings() {
 		if c.earlier.Has(f) && f.Kind != finding.MetricsDiffer && shown.Add(f) {
@@ -115,7 +108,7 @@ func (c *nodesCollectCmd) printWarnings(out io.Writer, s *record.Summary) {
 
 // keepFetchedFiles saves the logs and the nodes' records of what cannot become a run folder, since
 // they show why. They go into a folder of their own if c.Dir holds a collected run.
-func (c *nodesCollectCmd) keepFetchedFiles(incoming string, cause error) error {
+func (c *collector) keepFetchedFiles(incoming string, cause error) error {
 	to := c.Dir
 	if runfolder.PathExists(c.Dir, collectedListFile) {
 		to = filepath.Join(c.Dir, "failed")
@@ -136,7 +129,7 @@ var errForeignFile = errors.New("the folder has a file that collect must not rep
 
 // makeRoom prepares c.Dir for the run with the given name. It moves another collected run aside, and
 // never replaces a file that collect did not write.
-func (c *nodesCollectCmd) makeRoom(term console.Terminal, incoming, name string) error {
+func (c *collector) makeRoom(term console.Terminal, incoming, name string) error {
 	collected := c.listCollected()
 	entries, err := os.ReadDir(incoming)
 	if err != nil {
@@ -168,13 +161,13 @@ func (c *nodesCollectCmd) makeRoom(term console.Terminal, incoming, name string)
 }
 
 // listCollected returns the names in c.Dir that earlier calls have written.
-func (c *nodesCollectCmd) listCollected() []string {
+func (c *collector) listCollected() []string {
 	text, _ := os.ReadFile(filepath.Join(c.Dir, collectedListFile)) // a new folder has no list
 	return slices.DeleteFunc(strings.Fields(string(text)), func(name string) bool { return !filepath.IsLocal(name) })
 }
 
 // moveAside moves a collected run into a new folder below earlierRunsFolder.
-func (c *nodesCollectCmd) moveAside(term console.Terminal, collected []string, name string) error {
+func (c *collector) moveAside(term console.Terminal, collected []string, name string) error {
 	to, err := runfolder.NextRunFolder(filepath.Join(c.Dir, earlierRunsFolder), name)
 	if err == nil {
 		err = os.MkdirAll(to, 0o777)
@@ -191,7 +184,7 @@ func (c *nodesCollectCmd) moveAside(term console.Terminal, collected []string, n
 }
 
 // moveIn moves the assembled run into c.Dir.
-func (c *nodesCollectCmd) moveIn(incoming string) error {
+func (c *collector) moveIn(incoming string) error {
 	entries, err := os.ReadDir(incoming)
 	if err != nil {
 		return err

@@ -1,0 +1,130 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"weir/cli/console"
+	"weir/cli/internal/launch"
+	"weir/cli/internal/launch/ssh"
+	"weir/transport"
+)
+
+// roleFlags are the flags of a launch over ssh whose host file gives the roles.
+type roleFlags struct {
+	Cluster  string `placeholder:"F" help:"Your own cluster file. Each line of --hostfile then has coordinator or worker, an id, an ssh destination and any flags."`
+	Keys     string `xor:"keys" placeholder:"DIR" help:"With --cluster, the output of weir keys make (default: keys)."`
+	Insecure bool   `xor:"keys" help:"With --cluster, run without keys. Only where everybody who can reach the machines is trusted."`
+	Dir      string `placeholder:"DIR" help:"With --cluster, the folder on the machines, which keeps each run in runs/NAME (default: weir)."`
+}
+
+func (c *launchSSHCmd) newRoles() (*launch.Roles, error) {
+	switch {
+	case c.Hostfile == "" || len(c.Machines) > 0:
+		return nil, console.Usagef("--cluster: name the processes and their machines with --hostfile")
+	case c.Nodes != 0 || c.Port != 0 || c.GPUs != 0 || c.Data != "":
+		return nil, console.Usagef("--nodes, --port, --gpus and --data do not go with --cluster: write them into it, or into the host file")
+	}
+	r := &launch.Roles{Dir: cmp.Or(c.Dir, "weir")}
+	var hostsErr, clusterErr, keysErr error
+	r.HostFile, hostsErr = filepath.Abs(c.Hostfile)
+	r.ClusterFile, clusterErr = filepath.Abs(c.Cluster)
+	if !c.Insecure {
+		r.Keys, keysErr = filepath.Abs(cmp.Or(c.Keys, launch.KeysFolder))
+	}
+	return r, cmp.Or(ssh.CheckFolder(r.Dir), hostsErr, clusterErr, keysErr)
+}
+
+// writeRolesLaunch writes the launch of a host file with roles. It replaces an earlier one, unless that trains.
+func (c *launchSSHCmd) writeRolesLaunch(ctx context.Context, term console.Terminal) error {
+	roles, err := c.newRoles()
+	if err != nil {
+		return err
+	}
+	plan, cluster, err := ssh.ReadRoles(roles)
+	if err != nil {
+		return err
+	}
+	run := c.newRunFlags(len(plan.Workers))
+	cfg, err := run.loadConfig()
+	if err != nil {
+		return err
+	}
+	if _, err := cluster.For(cfg); err != nil && !slices.ContainsFunc(roles.Processes, overridesConfig) {
+		return err
+	}
+	roles.RunName, roles.RunFolder = cfg.Name, ssh.NameRunFolder(cfg.Name)
+	s := launch.Spec{Kind: launch.SSHRun, Name: transport.Token(cfg.Name), Nodes: len(cluster.Nodes), Roles: roles, SendsTables: c.SendTables}
+	if s.Environment, err = c.newEnvironment(); err != nil {
+		return err
+	}
+	project, err := run.packRun(term, cfg, &s)
+	if err != nil {
+		return err
+	}
+	run.Out = cmp.Or(run.Out, filepath.Join(launch.DefaultParent, s.Name))
+	if !isLaunchFolder(run.Out) {
+		return run.createLaunch(term, s, plan, project)
+	}
+	return launchArg{run.Out}.changeLaunch(ctx, term, func(old *launch.Launch, b launch.Backend) error {
+		if old.Roles == nil { // launch.Create says whether it may be replaced
+			return run.createLaunch(term, s, plan, project)
+		}
+		switch processes := b.(launch.ProcessLister).ListProcesses(ctx); {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case processes.Alive > 0 && old.Roles.RunName != cfg.Name:
+			return console.Usagef("%s still runs: end it with %s or %s, or use another --dir and other ports",
+				old.Name, old.FormatCommand("wait"), old.FormatCommand("pause"))
+		case processes.AliveWorkers > 0:
+			return keepTrainingLaunch(term, old, s, project)
+		case old.Roles.RunName == cfg.Name && !old.HasProject(project) && processes.HasVersion:
+			fmt.Fprintln(term.Err, "weir: warning: the project or its settings have changed, and the run continues with the new ones")
+			fallthrough
+		case processes.Alive > 0 && !old.HasProject(project): // the nodes may read the project too
+			if err := b.Pause(ctx); err != nil {
+				return err
+			}
+		}
+		return run.createLaunch(term, s, plan, project)
+	})
+}
+
+// keepTrainingLaunch takes only the user's files and the lines of --setup from a repeated command, since all
+// workers must have the same code.
+func keepTrainingLaunch(term console.Terminal, old *launch.Launch, asked launch.Spec, project launch.Project) error {
+	if !old.HasProject(project) {
+		fmt.Fprintf(term.Err, "weir: the run keeps the project and the settings that it has; to change them, use %s first\n",
+			old.FormatCommand("pause"))
+	}
+	old.Roles.HostFile, old.Roles.ClusterFile, old.Roles.Keys = asked.Roles.HostFile, asked.Roles.ClusterFile, asked.Roles.Keys
+	if len(asked.Setup) > 0 {
+		old.Setup = asked.Setup
+	}
+	fmt.Fprintf(term.Out, "next: %s\n", old.FormatCommand("start"))
+	return old.Save()
+}
+
+// fetchEarlierRun fetches another run from the machines of a launch with roles. The launch does not record that.
+func fetchEarlierRun(ctx context.Context, term console.Terminal, l *launch.Launch, b launch.Backend, name, out string) error {
+	if l.Roles == nil || out == "" {
+		return console.Usagef("--run is for a launch that weir launch ssh --cluster has made, and needs --out")
+	}
+	l.Roles.RunFolder = ssh.NameRunFolder(name)
+	incoming := filepath.Join(out, incomingFolder)
+	if err := os.RemoveAll(incoming); err != nil {
+		return err
+	}
+	err := b.Fetch(ctx, incoming, launch.Finished)
+	return errors.Join(err, (&collector{Dir: out}).collect(term))
+}
+
+func overridesConfig(r launch.Role) bool {
+	return slices.ContainsFunc(r.Flags, func(flag string) bool { return strings.HasPrefix(flag, "--set") })
+}
