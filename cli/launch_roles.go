@@ -13,6 +13,8 @@ import (
 	"weir/cli/console"
 	"weir/cli/internal/launch"
 	"weir/cli/internal/launch/ssh"
+	"weir/config"
+	"weir/record"
 	"weir/transport"
 )
 
@@ -84,7 +86,7 @@ func (c *launchSSHCmd) writeRolesLaunch(ctx context.Context, term console.Termin
 				old.Name, old.FormatCommand("wait"), old.FormatCommand("pause"))
 		case processes.AliveWorkers > 0:
 			return keepTrainingLaunch(term, old, s, project)
-		case old.Roles.RunName == cfg.Name && !old.HasProject(project) && processes.HasVersion:
+		case old.Roles.RunName == cfg.Name && !old.HasProject(project) && processes.IsUnderWay:
 			fmt.Fprintln(term.Err, "weir: warning: the project or its settings have changed, and the run continues with the new ones")
 			fallthrough
 		case processes.Alive > 0 && !old.HasProject(project): // the nodes may read the project too
@@ -109,6 +111,21 @@ func keepTrainingLaunch(term console.Terminal, old *launch.Launch, asked launch.
 	}
 	fmt.Fprintf(term.Out, "next: %s\n", old.FormatCommand("start"))
 	return old.Save()
+}
+
+// checkSameRun refuses the update of a launch with roles whose config contradicts the fetched run. The nodes would refuse it too,
+// but only after the update has removed the run's summary.
+func checkSameRun(l *launch.Launch, results string, cfg config.Config) error {
+	stored, missing := config.ReadFile(filepath.Join(results, record.ConfigFile))
+	if l.Roles == nil || missing != nil {
+		return nil //nolint:nilerr // a run that has not begun takes any config
+	}
+	for _, difference := range config.DifferencesExceptStop(stored, cfg.UnderRules(config.RulesOf(stored)).Shared()) {
+		if key, _, _ := strings.Cut(difference, ":"); cfg.IsSet(key) { // any other key takes the run's value
+			return console.Usagef("%s: correct the config, or begin another run with --set name=NEW", difference)
+		}
+	}
+	return nil
 }
 
 // fetchEarlierRun fetches another run from the machines of a launch with roles. The launch does not record that.

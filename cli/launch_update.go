@@ -52,7 +52,7 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 		if err != nil {
 			return err
 		}
-		if err := checkUpdatable(l, results, cfg, steering.ChangesStop()); err != nil {
+		if err := cmp.Or(checkSameRun(l, results, cfg), checkUpdatable(l, results, cfg, steering.ChangesStop())); err != nil {
 			return err
 		}
 		cfg, rateNotice, err := steering.LoadConfigFrom(l.JoinPath(launch.SourceConfigFile), results, minVersion)

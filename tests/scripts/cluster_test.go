@@ -155,6 +155,12 @@ func TestClusterRunsTwice_Long(t *testing.T) {
 		}
 	}
 	b.refuse(t, "the run first has ended", start...)
+	extend := append(start, "--resume", "--set", "stop.versions=8")
+	b.refuse(t, "seed: 2 here, 1 in the run", append(extend, "--set", "seed=2")...)
+	b.run(t, extend...)
+	if out := b.run(t, "wait"); !strings.Contains(out, "the run first has ended at version 8") {
+		t.Errorf("wait says:\n%s", out)
+	}
 	if out := b.run(t, "collect", "--run", "second", "--out", "again"); !strings.Contains(out, "the run second has ended at version 5") {
 		t.Errorf("collect --run says:\n%s", out)
 	}

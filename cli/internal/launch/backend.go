@@ -56,7 +56,7 @@ type ProcessLister interface {
 type ProcessList struct {
 	Sentences           []string // one for each process
 	Alive, AliveWorkers int
-	HasVersion          bool
+	IsUnderWay          bool // the run has a version, and has not ended
 }
 
 // Launcher is what the package of a back end provides.

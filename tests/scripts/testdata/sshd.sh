@@ -119,7 +119,7 @@ cmp collected/earlier/first-1/versions.csv "$work/first.csv"
 expect 0 'loss' "$WEIR" evaluate collected
 
 # The finished run refuses another config, keeps its record, and can be trained further.
-expect 1 'configured for another run' "$cluster" start --config first.yaml --resume --set seed=2 --set stop.versions=30
+expect 2 'seed: 2 here, 1 in the run' "$cluster" start --config first.yaml --resume --set seed=2 --set stop.versions=30
 expect 0 . "$cluster" stop
 expect 0 'first has ended at version 20' "$cluster" collect --run first --out again
 cmp again/versions.csv "$work/first.csv"

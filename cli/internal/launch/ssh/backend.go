@@ -112,7 +112,8 @@ func (s *backend) newHosts(l layout) *Hosts {
 func (s *backend) ListProcesses(ctx context.Context) launch.ProcessList {
 	h := s.newHosts(s.layout)
 	in := h.inspectProcesses(ctx, h.Processes)
-	list := launch.ProcessList{Alive: len(in.selectProcesses(isAlive)), AliveWorkers: in.countAlive(workerRole), HasVersion: in.hasVersion()}
+	list := launch.ProcessList{Alive: len(in.selectProcesses(isAlive)), AliveWorkers: in.countAlive(workerRole)}
+	list.IsUnderWay = in.hasVersion() && in.findOutcome() == ""
 	for _, p := range in {
 		_, sentence := in.describeProcess(p)
 		list.Sentences = append(list.Sentences, launch.MaskLines(sentence))
