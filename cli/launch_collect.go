@@ -247,7 +247,8 @@ func moveProjectPaths(dir string, origins map[string]string) error {
 		return err
 	}
 	text, err = config.MoveRunPaths(text, func(_, path string) string {
-		for there, here := range origins {
+		for _, there := range slices.Backward(launch.ListSortedKeys(origins)) { // a folder comes before its parent
+			here := origins[there]
 			if rest, found := runfolder.CutPathPrefix(path, there); found && runfolder.PathExists(here, "") {
 				return here + rest
 			}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -61,6 +62,9 @@ func (c *launchSSHCmd) writeRolesLaunch(ctx context.Context, term console.Termin
 	if _, err := cluster.For(cfg); err != nil && !slices.ContainsFunc(roles.Processes, overridesConfig) {
 		return err
 	}
+	if cfg, err = run.keepFolderNames(cfg, roles.Dir); err != nil {
+		return err
+	}
 	roles.RunName, roles.RunFolder = cfg.Name, ssh.NameRunFolder(cfg.Name)
 	s := launch.Spec{Kind: launch.SSHRun, Name: transport.Token(cfg.Name), Nodes: len(cluster.Nodes), Roles: roles, SendsTables: c.SendTables}
 	if s.Environment, err = c.newEnvironment(); err != nil {
@@ -96,6 +100,34 @@ func (c *launchSSHCmd) writeRolesLaunch(ctx context.Context, term console.Termin
 		}
 		return run.createLaunch(term, s, plan, project)
 	})
+}
+
+// keepFolderNames returns a config whose run knows the config's folder by the name of dir, and any other folder by its own.
+// The processes of a run must agree on those names, also the ones that are started by hand in dir, or were before there
+// was a launch. So the launch's copy of the project counts as moved from there.
+func (c *launchRunFlags) keepFolderNames(cfg config.Config, dir string) (config.Config, error) {
+	settings, err := config.Flatten(cfg.Written())
+	sets, folders := slices.Clone(c.Set), map[string]string{}
+	for _, s := range settings {
+		if slices.Contains([]string{"problem.folder", "aggregate.folder", "selection.folder"}, s.Key) {
+			name := filepath.Base(s.Value)
+			if launch.IsSameFile(s.Value, filepath.Dir(c.Config)) {
+				name = path.Base(dir)
+			}
+			sets, folders[s.Key] = append(sets, fmt.Sprintf("%s=%q", s.Key, path.Join("/machine", name))), s.Value
+		}
+	}
+	if err != nil || len(folders) == 0 {
+		return cfg, err
+	}
+	if cfg, err = config.Load(c.Config, sets); err != nil {
+		return cfg, err
+	}
+	text, err := config.MoveRunPaths(cfg.Written(), func(key, first string) string { return cmp.Or(folders[key], first) })
+	if err != nil {
+		return cfg, err
+	}
+	return config.ParseStored(text)
 }
 
 // keepTrainingLaunch takes only the user's files and the lines of --setup from a repeated command, since all

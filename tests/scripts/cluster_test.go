@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"weir/config"
 	"weir/internal/suite"
 )
 
@@ -191,6 +192,27 @@ func (b bash) requireFiles(t *testing.T, want map[string]string) {
 		if string(got) != text {
 			t.Errorf("%s is %q, want %q", pattern, got, text)
 		}
+	}
+}
+
+// A process that is started by hand in the machine's folder has the same run. Up to release 0.9.0, all were started so.
+func TestClusterAgreesWithProcessesWithoutALaunch_Long(t *testing.T) {
+	suite.Long(t)
+	machines := t.TempDir()
+	b := newBash(t, scriptsDir+"cluster", "WEIR="+binary(t), "MACHINES="+machines, pathWithWeir(t))
+	machine := bash{dir: machines + "/h1/weir"}
+	for _, folder := range []bash{b, machine} {
+		folder.write(t, "cluster.yaml", local)
+		folder.write(t, "run.yaml", "problem: {kind: program, command: [sh, train.sh]}\nclients: {count: 4}\n")
+		folder.write(t, "train.sh", "")
+	}
+	b.write(t, "hosts", "coordinator node-1 h1\n")
+	b.run(t, "start", "--config", "run.yaml", "--insecure")
+	b.run(t, "stop")
+	launched, err := config.LoadRun(machine.dir+"/runs/run/project/config.yaml", nil)
+	byHand, byHandErr := config.Load(machine.dir+"/run.yaml", nil)
+	if err != nil || byHandErr != nil || launched.Digest() != byHand.Digest() {
+		t.Errorf("these are two runs: %v, %v, %v", config.Differences(byHand.Shared(), launched.Shared()), err, byHandErr)
 	}
 }
 

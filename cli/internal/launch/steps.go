@@ -131,17 +131,20 @@ func HandOverClients(w io.Writer, dir string, clients config.ClientIDs) error {
 // WriteOrigin notes where the processes have the project, so that the fetched config refers to the
 // files on this machine.
 func (l *Launch) WriteOrigin(dir, owner, projectDir string) error {
-	if err := os.MkdirAll(filepath.Join(dir, local.FetchedFolder), 0o777); err != nil {
-		return err
-	}
 	if l.StartModel != "" {
-		text := path.Join(projectDir, bundle.StartModelFile) + "\n" + l.StartModel + "\n"
-		if err := os.WriteFile(filepath.Join(dir, local.FetchedFolder, owner+"-model.origin"), []byte(text), 0o666); err != nil {
+		if err := WritePathOrigin(dir, owner+"-model", path.Join(projectDir, bundle.StartModelFile), l.StartModel); err != nil {
 			return err
 		}
 	}
-	text := path.Join(projectDir, bundle.FilesFolder) + "\n" + l.Source + "\n"
-	return os.WriteFile(filepath.Join(dir, local.FetchedFolder, owner+".origin"), []byte(text), 0o666)
+	return WritePathOrigin(dir, owner, path.Join(projectDir, bundle.FilesFolder), l.Source)
+}
+
+// WritePathOrigin notes, under a name, that the path there on the cluster is a copy of the path here.
+func WritePathOrigin(dir, name, there, here string) error {
+	if err := os.MkdirAll(filepath.Join(dir, local.FetchedFolder), 0o777); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, local.FetchedFolder, name+".origin"), []byte(there+"\n"+here+"\n"), 0o666)
 }
 
 // RecordTimeouts say how long a node may take for its record, after the workers have ended.

@@ -230,8 +230,10 @@ func (s *backend) Start(ctx context.Context) error {
 		return err
 	}
 	if !isNew {
-		if _, err := s.upgradeMachines(ctx, h, in); err != nil {
+		if stopped, err := s.upgradeMachines(ctx, h, in); err != nil {
 			return err
+		} else if len(stopped) > 0 { // a failed start must stop them again
+			in = h.inspectProcesses(ctx, h.Processes)
 		}
 	} else if err := h.checkGPUs(ctx, processes); err != nil {
 		return err
@@ -422,6 +424,9 @@ func (s *backend) fetchProcesses(ctx context.Context, dir string, chooseFlags fu
 		} else if err == nil {
 			err = cmp.Or(s.WriteOrigin(dir, own[0].ID, path.Join(strings.TrimSpace(there.String()), h.projectDir)),
 				h.copyLogs(ctx, own, filepath.Join(dir, local.FetchedFolder)))
+		}
+		if err == nil && s.Roles != nil { // a run that began without a launch has its project in the machine's folder itself
+			err = launch.WritePathOrigin(dir, own[0].ID+"-own", strings.TrimSpace(there.String()), s.Source)
 		}
 		for _, p := range own {
 			if err == nil {
