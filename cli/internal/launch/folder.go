@@ -89,8 +89,8 @@ func (s Spec) HasClientPerSlot() bool { return s.MaxClients > 0 }
 
 // SpecFormat is the version of the folder. Release 0.5.0 wrote version 1 without a number. Such a launch
 // may run that release's weir, so it must depend on no later step. Up to version 2, Spec.Project also
-// covered weir's own text.
-const SpecFormat = 3
+// covered weir's own text. Version 4 adds Spec.Roles and Spec.SendsTables.
+const SpecFormat = 4
 
 // ErrLaterFormat is the error for a folder that a later release has written.
 var ErrLaterFormat = errors.New("continue with the release of weir that wrote it, or a later one")
@@ -189,7 +189,7 @@ func Create(dir string, s Spec, p Plan, project Project, write func(*Launch, Pro
 			return l, l.writeFiles(project, write)
 		}
 		if s.Traits().Subject != Site || old.Kind != s.Kind || old.Name != s.Name { // a site keeps its state when it changes
-			if old.Format < SpecFormat && project.isOfOldLaunch != nil && project.isOfOldLaunch(old) {
+			if old.Format <= 2 && project.isOfOldLaunch != nil && project.isOfOldLaunch(old) {
 				l.Project = old.Project
 			}
 			if moved := builtin.UnpackAgain(old.Source + "/."); moved != "" && moved == l.Source { // each build has its own folder
