@@ -66,7 +66,9 @@ func (c *launchSSHCmd) writeRolesLaunch(ctx context.Context, term console.Termin
 		return err
 	}
 	roles.RunName, roles.RunFolder = cfg.Name, ssh.NameRunFolder(cfg.Name)
-	s := launch.Spec{Kind: launch.SSHRun, Name: transport.Token(cfg.Name), Nodes: len(cluster.Nodes), Roles: roles, SendsTables: c.SendTables}
+	s := launch.Spec{
+		Kind: launch.SSHRun, Name: transport.Token(cfg.Name), Nodes: len(cluster.Nodes), Roles: roles, SendsTables: c.SendTables,
+	}
 	if s.Environment, err = c.newEnvironment(); err != nil {
 		return err
 	}

@@ -221,14 +221,15 @@ func TestClusterKeepsAMachinesOwnFiles_Long(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
 	machines := t.TempDir()
-	b, machine := newBash(t, scriptsDir+"cluster", "WEIR="+binary(t), "MACHINES="+machines, pathWithWeir(t)), bash{dir: machines + "/h1/weir"}
+	b := newBash(t, scriptsDir+"cluster", "WEIR="+binary(t), "MACHINES="+machines, pathWithWeir(t))
+	machine := bash{dir: machines + "/h1/weir"}
 	b.write(t, "hosts", "coordinator node-1 h1 --fails-at-once\n")
 	b.write(t, "cluster.yaml", local)
 	b.write(t, "run.yaml", "problem: {kind: program, command: [python, train.py]}\nclients: {count: 4, own_data: true}\n")
 	bash{binary(t), b.dir, b.env}.run(t, "keys", "make", "cluster.yaml")
 	start := func(flags ...string) {
-		if out, _ := b.command(append([]string{"start", "--config", "run.yaml"}, flags...)...).CombinedOutput(); !strings.Contains(string(out),
-			"--fails-at-once") {
+		out, _ := b.command(append([]string{"start", "--config", "run.yaml"}, flags...)...).CombinedOutput()
+		if !strings.Contains(string(out), "--fails-at-once") {
 			t.Fatalf("start says:\n%s", out)
 		}
 	}
@@ -242,11 +243,14 @@ func TestClusterKeepsAMachinesOwnFiles_Long(t *testing.T) {
 	project := bash{dir: machine.dir + "/runs/run/project/files"}
 	start()
 	project.requireFiles(t, map[string]string{
-		"train.py": "first", "my lib/site.py": "own", "data/train.csv": "own", "sample.csv": "", "keys/*/nats.seed": "", "keys/*/ca.key": "",
+		"train.py": "first", "my lib/site.py": "own", "data/train.csv": "own", "sample.csv": "",
+		"keys/*/nats.seed": "", "keys/*/ca.key": "",
 	})
 	b.write(t, "train.py", "second")
 	start("--send-tables")
-	project.requireFiles(t, map[string]string{"train.py": "second", "my lib/site.py": "own", "data/train.csv": "first", "sample.csv": "first"})
+	project.requireFiles(t, map[string]string{
+		"train.py": "second", "my lib/site.py": "own", "data/train.csv": "first", "sample.csv": "first",
+	})
 	machine.requireFiles(t, own)
 	if keys, _ := filepath.Glob(machine.dir + "/keys/*"); len(keys) != 1 {
 		t.Errorf("the machine has the keys %v", keys)

@@ -151,7 +151,8 @@ func (s *backend) planRoles(r launch.Resize) (*launch.Launch, []launch.Move, err
 		}
 	}
 	for _, name := range r.Remove {
-		i := slices.IndexFunc(roles.Processes, func(p launch.Role) bool { return p.Role == workerRole && (p.ID == name || p.Machine == name) })
+		isMeant := func(p launch.Role) bool { return p.Role == workerRole && (p.ID == name || p.Machine == name) }
+		i := slices.IndexFunc(roles.Processes, isMeant)
 		if i < 0 {
 			return nil, nil, console.Usagef("--remove %s: %s has no such worker", name, roles.HostFile)
 		}
