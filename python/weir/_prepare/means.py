@@ -6,16 +6,13 @@ import ast
 import contextlib
 import dis
 import itertools
-import linecache
-import sys
-import traceback
 from collections.abc import Iterator, Mapping, Sized
 from types import FrameType
 from typing import Any
 
 import torch
 
-from weir._prepare.script_code import is_script_file
+from weir._prepare.script_code import evaluate, list_names, list_script_frames, list_surroundings
 from weir._protocol.checks import check
 from weir._protocol.notices import UnsupportedError
 
@@ -72,8 +69,7 @@ def check_divisors(loader: Any, taken: tuple[int, int]) -> None:
 
 @check
 def _find_wrong_divisor(loader: Any, taken: tuple[int, int]) -> tuple[str, str, str] | None:
-    frames = (frame for frame, _ in traceback.walk_stack(sys._getframe()))
-    frame = next((f for f in frames if is_script_file(f.f_code.co_filename)), None)
+    frame = next(iter(list_script_frames()), None)
     if frame is None:
         return None
     remedies = {len(loader): "len(loader)"}
@@ -81,11 +77,11 @@ def _find_wrong_divisor(loader: Any, taken: tuple[int, int]) -> tuple[str, str, 
     with contextlib.suppress(AttributeError, TypeError):
         remedies[len(loader.dataset)] = "len(loader.dataset)"
     for divisor in _list_divisors(frame):
-        text, value = ast.unparse(divisor), None
-        with contextlib.suppress(Exception):  # a later line may be the first to assign it
-            # As a divisor, the prepared loader has this machine's lengths.
-            value = round(1 / eval(f"1 / {text}", frame.f_globals, dict(frame.f_locals)), 6)
-        if isinstance(value, float) and value in remedies and value not in taken:
+        text = ast.unparse(divisor)
+        # As a divisor, the prepared loader has this machine's lengths.
+        inverse = evaluate(f"1 / {text}", frame)
+        value = round(1 / inverse, 6) if isinstance(inverse, float) and inverse else None
+        if value is not None and value in remedies and value not in taken:
             place = f"line {divisor.lineno} of {frame.f_code.co_filename.rpartition('/')[2]}"
             return place, text, remedies[int(value)]
     return None
@@ -93,11 +89,10 @@ def _find_wrong_divisor(loader: Any, taken: tuple[int, int]) -> tuple[str, str, 
 
 def _list_divisors(frame: FrameType) -> Iterator[ast.expr]:
     """Yields what follows a frame's loop as the first divisor of a variable that the loop sums."""
-    tree = ast.parse("".join(linecache.getlines(frame.f_code.co_filename)))
-    around = [n for n in ast.walk(tree) if _spans(n, frame.f_lineno)]  # the outermost first
+    around = list_surroundings(frame)
     if not (loops := [n for n in around if isinstance(n, ast.For)]):
         return
-    scope = [tree, *(n for n in around if isinstance(n, ast.FunctionDef))][-1]
+    scope = [n for n in around if isinstance(n, ast.Module | ast.FunctionDef)][-1]
     additions = (n for n in ast.walk(loops[-1]) if isinstance(n, ast.AugAssign))
     sums = {ast.unparse(n.target) for n in additions if isinstance(n.op, ast.Add)}
     counts, end = set(sums), loops[-1].end_lineno or 0
@@ -106,22 +101,13 @@ def _list_divisors(frame: FrameType) -> Iterator[ast.expr]:
     # Within a line, an assignment follows its division.
     for node in sorted(later, key=lambda n: (n.lineno, isinstance(n, ast.Assign))):
         if isinstance(node, ast.Assign):
-            sums -= _list_names(*node.targets)
+            sums -= list_names(*node.targets)
         elif isinstance(node.op, ast.Div):
             is_binary = isinstance(node, ast.BinOp)
             total, divisor = (node.left, node.right) if is_binary else (node.target, node.value)  # type: ignore[union-attr]
-            if sums & _list_names(total) and _is_plain(divisor, counts):
+            if sums & list_names(total) and _is_plain(divisor, counts):
                 yield divisor
-            sums -= _list_names(total)
-
-
-def _spans(node: ast.AST, line: int) -> bool:
-    return isinstance(node, ast.stmt) and node.lineno <= line <= (node.end_lineno or 0)
-
-
-def _list_names(*nodes: ast.AST) -> set[str]:
-    parts = (part for node in nodes for part in ast.walk(node))
-    return {ast.unparse(x) for x in parts if isinstance(x, ast.Name | ast.Attribute)}
+            sums -= list_names(total)
 
 
 def _is_plain(divisor: ast.expr, counts: set[str]) -> bool:
@@ -129,5 +115,5 @@ def _is_plain(divisor: ast.expr, counts: set[str]) -> bool:
     nodes = list(ast.walk(divisor))
     calls = [ast.unparse(n.func) for n in nodes if isinstance(n, ast.Call)]
     is_plain = all(isinstance(n, (*_PLAIN_NODES, ast.Call)) for n in nodes)
-    is_variable = not isinstance(divisor, ast.Constant) and not counts & _list_names(divisor)
+    is_variable = not isinstance(divisor, ast.Constant) and not counts & list_names(divisor)
     return is_plain and is_variable and set(calls) <= {"len", "float"}

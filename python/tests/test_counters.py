@@ -1,0 +1,97 @@
+"""A loss that follows the script's own count of steps, as in annealing."""
+
+import runpy
+import textwrap
+
+import pytest
+
+torch = pytest.importorskip("torch")
+
+from test_prepare_habits import simulate
+from tiers import full
+
+from weir._prepare.counters import check_counters
+from weir._protocol.notices import UnsupportedError
+
+SCRIPT = """
+import types, torch, weir
+w, data, state = torch.ones(1, requires_grad=True), torch.ones(99), types.SimpleNamespace(n=0)
+n, beta = 0, 0.5
+{start}
+def train():
+    global n, beta
+    {epoch}
+    for i, batch in enumerate(data[:2]):
+        loss = (w * batch).sum()
+        {before}
+        loss.backward()
+        step()
+        {after}
+for epoch in range(2):
+    train()
+"""
+
+
+def run_script(folder, start="", epoch="", before="", after=""):
+    lines = {"before": before, "after": after}
+    lines = {key: textwrap.indent(text, " " * 8).strip() for key, text in lines.items()}
+    (folder / "train.py").write_text(SCRIPT.format(start=start, epoch=epoch, **lines))
+    runpy.run_path(str(folder / "train.py"), {"step": check_counters})
+
+
+@pytest.mark.parametrize(
+    "name, before, after",
+    [
+        ("n", "loss = loss * min(1, n / 500)", "n += 1"),
+        ("n", "loss += beta * w.sum()", "n = n + 1\nbeta = n / 500"),
+        ("beta", "loss = loss * beta", "beta = max(0.1, beta * 0.999)"),
+        ("beta", "loss = loss * beta", "if beta < 1: beta += 0.01"),
+        ("state.n", "a, b = w.sum(), state.n\nloss = loss + a * b", "state.n += 1"),
+    ],
+)
+def test_a_counter_of_the_loss_is_named(tmp_path, name, before, after):
+    with pytest.raises(UnsupportedError, match=rf"line 1\d of train.py advances {name} in each"):
+        run_script(tmp_path, before=before, after=after)
+
+
+CORRECT = {
+    "a log": {"after": "n += 1\nloss = loss / n\nprint(n, loss)"},
+    "a condition": {"before": "if n % 2: loss = loss / 2", "after": "n += 1"},
+    "a running mean": {"before": "loss = loss - beta", "after": "beta += loss.item() / 9"},
+    "a scale": {"before": "loss = loss * beta", "after": "if loss.isnan(): beta /= 2"},
+    "an accumulation": {"before": "n += 1\nloss = loss / n", "after": "n = 0"},
+    "an epoch's count": {"epoch": "n = 0", "before": "loss = loss * n", "after": "n += 1"},
+    "a place": {"before": "loss = loss * data[n]", "after": "n += 1"},
+    "an own seed": {"start": "n = weir.machine", "before": "loss = loss * n", "after": "n += 9"},
+    "a tensor": {"start": "n = data[0] + 0", "before": "loss = loss + n", "after": "n = n * 1"},
+}
+
+
+@pytest.mark.parametrize("lines", CORRECT.values(), ids=CORRECT)
+def test_a_correct_script_trains_on(tmp_path, capsys, lines):
+    run_script(tmp_path, **lines)
+    assert "skipped the check" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    "line, machines, is_refused",
+    [
+        ("count += 1", 2, True),
+        pytest.param("count += 1", 1, False, marks=full),
+        ("count = loader.step + 1", 2, False),
+    ],
+)
+def test_annealing_is_refused_at_once_or_reaches_its_end(tmp_path, line, machines, is_refused):
+    source = f"""
+loader, count = weir.prepare(model, optimizer, loader), 0
+for epoch in loader.epochs(2):
+    for batch in loader:
+        {line}
+        loss = model(batch).square().mean() * min(1, count / 50)
+        optimizer.zero_grad(), loss.backward(), optimizer.step()
+        open("trained", "w")
+assert count == 2 * len(x) // len(batch)
+"""
+    ended, _ = simulate(tmp_path, source, {"count": machines})
+    assert ended.returncode == is_refused, ended.stderr
+    assert ("advances count" in ended.stderr) == is_refused != (tmp_path / "trained").exists()
