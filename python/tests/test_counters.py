@@ -62,6 +62,7 @@ CORRECT = {
     "an accumulation": {"before": "n += 1\nloss = loss / n", "after": "n = 0"},
     "an epoch's count": {"epoch": "n = 0", "before": "loss = loss * n", "after": "n += 1"},
     "a place": {"before": "loss = loss * data[n]", "after": "n += 1"},
+    "a batch": {"before": "x = data.roll(n)\nloss = (w * x).sum()", "after": "n += 1"},
     "an own seed": {"start": "n = weir.machine", "before": "loss = loss * n", "after": "n += 9"},
     "a tensor": {"start": "n = data[0] + 0", "before": "loss = loss + n", "after": "n = n * 1"},
 }

@@ -48,7 +48,7 @@ def _find_counter_of_loss() -> tuple[str, str] | None:
         for statement, name in _list_recurrences(loop.body, _list_assigned(loop)):
             if name in _list_assigned(repeated, besides=statement) or _is_own(around[0], name):
                 continue
-            if _reaches_loss(loop, name) and type(evaluate(name, frame)) in (int, float):
+            if type(evaluate(name, frame)) in (int, float) and _reaches_loss(loop, name, frame):
                 file = os.path.basename(frame.f_code.co_filename)
                 return f"line {statement.lineno} of {file}", name
     return None
@@ -109,7 +109,7 @@ def _list_inputs(statement: _Assignment) -> set[str]:
     return inputs | _list_targets(statement) if isinstance(statement, ast.AugAssign) else inputs
 
 
-def _reaches_loss(loop: _Loop, counter: str) -> bool:
+def _reaches_loss(loop: _Loop, counter: str, frame: FrameType) -> bool:
     """Follows a counter through the loop's assignments, to what its `backward` is called on."""
     nodes = [n for n in ast.walk(loop) if isinstance(n, _Assignment) or _is_backward(n)]
     nodes.sort(key=lambda node: getattr(node, "lineno", 0))
@@ -118,7 +118,9 @@ def _reaches_loss(loop: _Loop, counter: str) -> bool:
         if not isinstance(node, _Assignment):
             if list_names(node) & dependent:
                 return True
-        elif (_list_inputs(node) - _list_indices(node)) & dependent:
+            continue
+        inputs = (_list_inputs(node) - _list_indices(node)) & dependent
+        if inputs and not (inputs == {counter} and _makes_batch(node, frame)):
             dependent |= _list_targets(node)
         else:
             dependent -= _list_targets(node) - {counter}
@@ -128,3 +130,9 @@ def _reaches_loss(loop: _Loop, counter: str) -> bool:
 def _list_indices(node: ast.AST) -> set[str]:
     """A counter in `data[start : start + size]` selects a batch, and weighs nothing."""
     return list_names(*(part.slice for part in ast.walk(node) if isinstance(part, ast.Subscript)))
+
+
+def _makes_batch(statement: _Assignment, frame: FrameType) -> bool:
+    """Tells `batch = read_batch(start)` from a weight or a loss, which is a single number."""
+    values = (evaluate(name, frame) for name in _list_targets(statement))
+    return not any(isinstance(x, int | float) or getattr(x, "shape", None) == () for x in values)
