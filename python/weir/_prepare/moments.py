@@ -34,7 +34,9 @@ class Moments:
     def measure(self) -> float | None:
         """Runs before an update, and returns the root of the largest mean second moment."""
         means = [x.mean() for x in self._list("exp_avg_sq") if x.numel()]
-        self._earlier_means, self._means = self._means, [float(x) for x in means]
+        # One tensor leaves the device with one wait.
+        values = torch.stack([x.to(means[0].device) for x in means]).tolist() if means else []
+        self._earlier_means, self._means = self._means, values
         # NaN fails this too. A custom optimiser may keep other numbers than squares under the name.
         if not means or not all(mean >= 0 for mean in self._means):
             return None

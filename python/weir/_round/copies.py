@@ -18,6 +18,7 @@ from weir._protocol.checks import check
 from weir._protocol.notices import UnsupportedError, warn
 from weir._torch.binding import Module
 from weir._torch.parallel import to_local
+from weir._torch.tensors import Bound
 from weir._torch.tracing import is_compiling, is_tracing
 from weir.machines import _is_declared
 
@@ -68,7 +69,7 @@ class EvaluationWatch:
             for _, module in self._module.index.modules
             if any(id(p) in trained for p in module.parameters())
         }
-        probe = _find_probe(self._module)
+        probe = _find_probe(self._module).tensor
         loaded = _take_sample(probe)
         matches: set[bool] = set()
 
@@ -95,7 +96,8 @@ class EvaluationWatch:
     @contextmanager
     def _observe_reads(self) -> Iterator[None]:
         self.stop()
-        with _ReadWatch(self._module.local_tensors(), _find_probe(self._module).shape) as watch:
+        shape = _find_probe(self._module).tensor.shape
+        with _ReadWatch(self._module.local_tensors(), shape) as watch:
             yield
         if watch.has_read:
             return
@@ -155,7 +157,7 @@ class EarlyCopies:
 
     @check
     def _find_copies(self, module: Module) -> None:
-        self._probe = probe = _find_probe(module)
+        self._probe = probe = _find_probe(module).tensor
         self._initial = _take_sample(probe)
         # The types are compared first, since some objects answer isinstance with an import.
         parameters = (x for x in gc.get_objects() if issubclass(type(x), torch.nn.Parameter))
@@ -205,6 +207,7 @@ class UnnamedAverages:
 
     def __init__(self, module: Module, optimizers: list[Any]) -> None:
         self._module, self._optimizers = module, optimizers
+        self._probe: Bound | None = None
         self._candidates: list[weakref.ref[torch.Tensor]] | None = None
         # For each step, samples of the weights and of the candidates, still on their devices.
         self._samples: list[tuple[torch.Tensor, dict[int, torch.Tensor]]] = []
@@ -217,7 +220,8 @@ class UnnamedAverages:
         self._steps += 1
         if self._steps > _AVERAGE_WATCH_STEPS or self._candidates == []:
             return
-        probe = _find_probe(self._module)
+        self._probe = self._probe or _find_probe(self._module)
+        probe = self._probe.tensor
         if self._candidates is None:
             self._candidates = self._find_candidates(probe, _take_sample(probe).detach().double())
         tensors = {i: t for i, ref in enumerate(self._candidates) if (t := ref()) is not None}
@@ -267,10 +271,10 @@ def sample_weights(module: Module) -> torch.Tensor:
     return _take_sample(max(module.local_tensors(), key=torch.numel).detach())
 
 
-def _find_probe(module: Module) -> torch.Tensor:
+def _find_probe(module: Module) -> Bound:
     """Returns the trained tensor that stands for the model: the largest."""
-    tensors = [bound.tensor for bound in module.travelling]
-    return max([t for t in tensors if t.requires_grad] or tensors, key=torch.numel)
+    trained = [bound for bound in module.travelling if bound.tensor.requires_grad]
+    return max(trained or module.travelling, key=lambda bound: bound.tensor.numel())
 
 
 def _view_sample(tensor: torch.Tensor) -> torch.Tensor:
