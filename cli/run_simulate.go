@@ -144,7 +144,7 @@ func (r simulatedRun) chargeRoundCost(ctx context.Context, sections runSections,
 
 // chooseCompression reports whether compression saves time on the links of cfg.
 func (r simulatedRun) chooseCompression(cfg config.Config, step time.Duration, model *problem.Description) bool {
-	roundSteps := math.Sqrt(float64(model.Timeline.Steps) / float64(len(r.Simulate))) // see docs/one-script.md#how-it-works
+	roundSteps := math.Sqrt(float64(model.Timeline.Steps) / float64(len(r.Simulate))) // see docs/one-script-reference.md#how-it-works
 	if cfg.RaisesRate() && !model.Timeline.HasFixedRate || r.DDP {
 		roundSteps = timeline.MinRoundSteps
 	}

@@ -1,7 +1,7 @@
 // Package timeline plans the rounds of a script that calls weir.prepare. The run follows the steps that the script takes
 // alone. A round in which the fastest machine takes H steps advances the run by H times a pace. That pace follows from the
 // gain that outer.Gain has measured. With outer.Pooled it is sqrt(S), for machines of the total speed S in units of the fastest.
-// See docs/one-script.md#how-it-works.
+// See docs/one-script-reference.md#how-it-works.
 //
 // The leader logs its plans (replica.ScriptPlan), so a change here needs no new semantics version. Only the logs of
 // releases 0.8.0 and 0.9.0 have no plans, and replay through this package. The first change of a result must leave

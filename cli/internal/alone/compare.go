@@ -70,7 +70,7 @@ func describeDifferences(differences []string) []string {
 	if len(differences) == 0 {
 		return []string{"Both sides have the same files, number of validations and learning rates."}
 	}
-	lines := []string{"The script has behaved differently in the run: see docs/one-script.md#what-differs-from-the-script-alone"}
+	lines := []string{"The script has behaved differently in the run: see docs/one-script-reference.md#what-differs-from-the-script-alone"}
 	for _, line := range differences {
 		lines = append(lines, "  "+line)
 	}

@@ -1,4 +1,4 @@
-"""Keeps a script on the timeline that it has alone: docs/one-script.md#how-it-works.
+"""Keeps a script on the timeline that it has alone: docs/one-script-reference.md#how-it-works.
 
 A *stretch* is the script's steps between two boundaries, such as an epoch. It has one or more
 rounds, and ends with the global model, which the script validates. A *dry step* has no effect. It
