@@ -30,7 +30,6 @@ theme:
       primary: blue grey
       toggle: {icon: material/brightness-4, name: Follow the system}
 extra_css: [site.css]
-extra_javascript: [moved.js]
 extra: {generator: false}
 
 plugins:

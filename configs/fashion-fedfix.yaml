@@ -26,7 +26,7 @@ local: {lr: 0.05, batch: 32, epochs: 1}
 aggregate:
   kind: fedfix
   window: median           # the median client's cycle time
-  weights: unbiased        # divided by participation: docs/algorithms.md#unbiased-weights
+  weights: unbiased        # divided by participation: docs/aggregation.md#unbiased-weights
 
 stop: {time: 10m}          # about as long as 100 rounds of fashion-fedavg.yaml
 evaluate: {every: 1}

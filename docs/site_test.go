@@ -70,8 +70,7 @@ func waitFor(t *testing.T, b *headless.Browser, condition string) {
 	}
 }
 
-// The built site shows its pictures and formulas, follows moved anchors and finds pages, all without
-// another host.
+// The built site shows its pictures and formulas, and finds pages, all without another host.
 func TestSiteInABrowser(t *testing.T) {
 	server := httptest.NewServer(http.FileServer(http.Dir(buildSite(t))))
 	defer server.Close()
@@ -110,9 +109,6 @@ func TestSiteInABrowser(t *testing.T) {
 	}
 	waitFor(t, b, `document.querySelector(".md-search__inner").offsetWidth > 600`)
 	b.MeasurePage(t, "site-search")
-
-	visit("/docs/algorithms.html#overlap") // a warning of release 0.3.0 cites it
-	waitFor(t, b, `location.href.endsWith("/docs/communication.html#overlap")`)
 
 	outside := slices.DeleteFunc(b.RequestedURLs(), func(url string) bool { return strings.HasPrefix(url, server.URL) })
 	if len(outside) > 0 {

@@ -1,4 +1,4 @@
-"""Follows docs/launch*.md with a wheel and the PyTorch project of weir init, and cuts a machine.
+"""Follows docs/launch.md with a wheel and the PyTorch project of weir init, and cuts a machine.
 
     python tests/launch/manual.py [ssh] [slurm] [kubernetes] [readme]
 
@@ -19,11 +19,11 @@ from pathlib import Path
 
 from labs import REPOSITORY, SYSTEM_PATH, Shell, load_image, make_work_folder, open_lab, retry
 
-PAGE = "".join(page.read_text() for page in REPOSITORY.glob("docs/launch*.md"))
+PAGE = (REPOSITORY / "docs/launch.md").read_text()
 HEADINGS = {
     "ssh": "Over ssh",
-    "slurm": "Launch a run under Slurm",
-    "kubernetes": "Launch a run on Kubernetes",
+    "slurm": "Under Slurm",
+    "kubernetes": "On Kubernetes",
 }
 TOKEN = "a-token"
 OWN_LINES = """\

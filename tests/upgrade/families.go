@@ -56,7 +56,7 @@ var families = []family{
 	{
 		name: "exit", script: "script.sh", program: "script.py",
 		axes: []axis{
-			// python/README.md, "The end of a script" and "Checkpoints, copies and errors"
+			// docs/joined-scripts.md, "The end of a script" and "Checkpoints, copies and errors"
 			newAxis("EXIT", "finishes returns status exception out-of-memory wrapper killed signal-handler"),
 			newAxis("RESUME", "own-checkpoint own-counter keep starts-over"),
 			newAxis("STOP", "unlimited versions"),

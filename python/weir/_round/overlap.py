@@ -1,4 +1,4 @@
-"""Lets a script train while its update travels: docs/algorithms.md#overlap.
+"""Lets a script train while its update travels: docs/communication.md#overlap.
 
 After a round the script takes the first steps of the next one. When the new version arrives, the
 model becomes version + (model - what was sent). Each rank does so for its own shards.
