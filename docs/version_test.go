@@ -34,9 +34,8 @@ func TestVersionsAgree(t *testing.T) {
 	}
 }
 
-// Each version of the changelog says first what its users must do.
+// Each version of the changelog has a summary, and then only what its users must do.
 func TestChangelogOrder(t *testing.T) {
-	order := regexp.MustCompile(`^Action needed(,Added)?(,Fixed)?$`)
 	for _, section := range strings.Split(read(t, "../CHANGELOG.md"), "\n## ")[1:] {
 		var headings []string
 		for line := range strings.Lines(section) {
@@ -44,8 +43,8 @@ func TestChangelogOrder(t *testing.T) {
 				headings = append(headings, strings.TrimSpace(heading))
 			}
 		}
-		if !order.MatchString(strings.Join(headings, ",")) {
-			t.Errorf("%s has the headings %q, want Action needed, Added, Fixed", strings.Fields(section)[0], headings)
+		if !slices.Equal(headings, []string{"Action needed"}) {
+			t.Errorf("%s has the headings %q, want only Action needed", strings.Fields(section)[0], headings)
 		}
 	}
 }
