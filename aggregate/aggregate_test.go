@@ -11,7 +11,7 @@ import (
 )
 
 // The weights of the worked example, before any arithmetic on models:
-// docs/aggregation.md#worked-example-aggregation-policies.
+// simulate/testdata/worked.yaml.
 func TestWorkedWeights(t *testing.T) {
 	all := Population{Concurrency: 3, Cycles: []float64{1e9, 6e8, 2e8}}
 	for _, c := range []struct {

@@ -69,8 +69,8 @@ func rule1(feedback string) func(*flatConfig) {
 	return func(c *flatConfig) { c.Kind, c.K, c.Feedback, c.Eta, c.Momentum = "topk", 1, feedback, 0.25, 0.5 }
 }
 
-// quadratic is f_i = ||x-c_i||^2/2 of
-// docs/compression.md#worked-example-error-feedback.
+// quadratic is f_i = ||x-c_i||^2/2, for a worked example of
+// docs/compression.md#error-feedback.
 func quadratic(i int, x []float64) []float64 {
 	c := [][]float64{{3, 1, 0}, {-1, 2, 4}}[i]
 	return []float64{x[0] - c[0], x[1] - c[1], x[2] - c[2]}

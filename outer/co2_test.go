@@ -21,7 +21,7 @@ func options(key string) []string {
 	return keys[slices.IndexFunc(keys, func(k kind.Key) bool { return k.Name == key })].Options
 }
 
-// The worked example of docs/communication.md#co2. A round's updates are made from the model before
+// A worked example of docs/communication.md#co2. A round's updates are made from the model before
 // the last step.
 func TestWorkedCO2(t *testing.T) {
 	c := CO2{LR: 1, Momentum: .5, Penalty: "constant", Clip: "none"}

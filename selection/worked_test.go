@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The worked example of docs/selection.md#hetero-select: losses 2, 1, 1.5, .5; the model moves
+// A worked example of docs/selection.md#hetero-select: losses 2, 1, 1.5, .5; the model moves
 // along (1, 0), the last updates were (1, 1), (-1, 0), (0, 2) and client 3's is unknown; chosen 3,
 // 1, 0, 0 times; round 5, last chosen in 4, 2, never, never.
 func worked() (Situation, []uint32) {
@@ -46,7 +46,7 @@ func TestHeteroSelectWorked(t *testing.T) {
 	near(t, "P", h.samplingWeights, []float64{0.230954, 0.196572, 0.421381, 0.151093})
 }
 
-// The worked example of docs/selection.md#oort: t = 10, rewards 3, 1, 2, durations 10, 40, 20,
+// A worked example of docs/selection.md#oort: t = 10, rewards 3, 1, 2, durations 10, 40, 20,
 // last chosen in 9, 2, 5. The pacer prefers the fastest 30% of three durations: up to 10.
 func TestOortWorked(t *testing.T) {
 	o := oortSelector{Oort: Oort{Penalty: 2}}

@@ -13,7 +13,7 @@ import (
 	_ "weir/internal/suite/seeded"
 )
 
-// The worked example of docs/communication.md#co2. Version v is the paper's x_{v+1}: it has the
+// A worked example of docs/communication.md#co2. Version v is the paper's x_{v+1}: it has the
 // updates of round v, which began from version v-2 (arXiv 2401.16265 counts the round that has
 // nothing to apply yet).
 func TestWorkedCO2(t *testing.T) {

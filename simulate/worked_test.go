@@ -27,7 +27,7 @@ func simulated(t *testing.T, name string, sets ...string) Result {
 // With identical weights every update counts the same, and without a discount whatever its age.
 const identical, undiscounted = "aggregate.weights=identical", "staleness.kind=constant"
 
-// docs/aggregation.md#worked-example-aggregation-policies. Each row is a time in seconds and
+// A worked example of docs/aggregation.md. Each row is a time in seconds and
 // the model of the version that was made then.
 func TestWorkedTables(t *testing.T) {
 	type row struct{ time, theta float64 }

@@ -41,7 +41,7 @@ func commitGaps(pace aggregate.Pace, windows ...[2]float64) (step, fresh float64
 	return step, fresh
 }
 
-// The second case is the example of docs/staleness.md.
+// The formula is in docs/staleness.md#the-gap-penalty-with-an-update-memory.
 func TestOnlyAnUnusualGapWeakensTheCorrection(t *testing.T) {
 	for _, pace := range []aggregate.Pace{0, 0.5} {
 		wantStep, fullWeight := commitGaps(pace, [2]float64{}, [2]float64{})

@@ -28,7 +28,7 @@ func open(t *testing.T, text string, clients int, l problem.Local) (*Problem, er
 	return p.(*Problem), nil
 }
 
-// worked is docs/aggregation.md#worked-example-aggregation-policies: f_i = (theta - c_i)^2 / 2.
+// worked is the problem of simulate/testdata/worked.yaml: f_i = (theta - c_i)^2 / 2.
 const worked = `{"A": [[[1]], [[1]], [[1]]], "c": [[6], [0], [3]], "theta0": [0]}`
 
 func TestWorkedExample(t *testing.T) {

@@ -56,7 +56,7 @@ var policies = map[string][]string{
 	"fedasync":     {"clients.concurrency=10", "aggregate.kind=fedasync"},
 }
 
-// The example of docs/staleness.md#waiting.
+// A worked example of docs/staleness.md#waiting.
 func TestWorkedExample(t *testing.T) {
 	two := []string{"clients={count: 2, concurrency: 0, durations: [2, 5]}", "stop.versions=5"}
 	async := simulated(t, append(two, "aggregate.kind=fedasync")...)

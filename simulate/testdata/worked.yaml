@@ -1,4 +1,4 @@
-# docs/aggregation.md#worked-example-aggregation-policies: three clients,
+# A worked example of docs/aggregation.md: three clients,
 # f_i = (theta - c_i)^2 / 2, one local step of rate 1/10.
 problem: {kind: quadratic, file: worked.json}
 clients: {durations: [1, 0.6, 0.2]}
