@@ -17,17 +17,27 @@ func TestCommandReferenceIsFresh(t *testing.T) {
 		t.Errorf("docs/commands.md is stale: go generate ./config/reference (%v)", err)
 	}
 	for _, command := range app.Leaves(true) {
-		_, section, found := strings.Cut(want, "\n### "+command.FullPath()+"\n")
-		if !found {
+		section := findSection(want, command.FullPath())
+		if section == "" {
 			t.Errorf("the reference lacks %s: give it one of commandGroups", command.FullPath())
 		}
-		section, _, _ = strings.Cut(section, "\n### ")
 		for _, flag := range command.Flags {
-			if !flag.Hidden && !strings.Contains(section, "| `"+strings.ReplaceAll(flag.String(), "|", `\|`)+"` |") {
+			describing := section
+			if _, target, isLinked := strings.Cut(section, "[`"+flag.String()+"`](#"); isLinked {
+				target, _, _ = strings.Cut(target, ")")
+				describing = findSection(want, strings.ReplaceAll(target, "-", " "))
+			}
+			if !flag.Hidden && !strings.Contains(describing, formatArgumentRow(flag.String(), flag.Value)) {
 				t.Errorf("the reference lacks %s --%s", command.FullPath(), flag.Name)
 			}
 		}
 	}
+}
+
+func findSection(page, command string) string {
+	_, section, _ := strings.Cut(page, "\n### "+command+"\n")
+	section, _, _ = strings.Cut(section, "\n### ")
+	return section
 }
 
 func TestHelpTextBecomesMarkdown(t *testing.T) {

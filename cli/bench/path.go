@@ -26,7 +26,7 @@ type PathCmd struct {
 // Help returns the command's long help text.
 func (PathCmd) Help() string {
 	return `Takes updates of n float32 values from the local model to the next version, on one thread, through the functions that a
-real run calls. An update is read and written many times on the way; docs/benchmarks.md#passes counts every pass.
+real run calls. An update is read and written many times on the way; scripts/README.md#passes counts every pass.
 
   difference  subtracting the trained model from its base
   make        error feedback, selection and encoding in a simulation, which needs no wire format

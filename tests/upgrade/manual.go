@@ -58,10 +58,15 @@ func listCommandsAndFlags(page string) (names []string) {
 		if words, isHeading := strings.CutPrefix(line, "### weir "); isHeading {
 			command = strings.Join(strings.Fields(words), ".")
 			names = append(names, command)
-		} else if strings.HasPrefix(line, "| `-") {
-			for _, flag := range flagPattern.FindAllStringSubmatch(strings.Split(line, "|")[1], -1) {
-				names = append(names, command+flag[1])
-			}
+		}
+		flags, isShared := strings.CutPrefix(line, "As above:")
+		if strings.HasPrefix(line, "| `-") {
+			flags = strings.Split(line, "|")[1]
+		} else if !isShared {
+			continue
+		}
+		for _, flag := range flagPattern.FindAllStringSubmatch(flags, -1) {
+			names = append(names, command+flag[1])
 		}
 	}
 	return names

@@ -68,13 +68,23 @@ func formatPage(refusals []refusal) string {
 	previous := ""
 	for _, r := range rows {
 		if section, _, _ := strings.Cut(r.key, "."); section != previous {
-			fmt.Fprintf(&page, "\n## Errors about %s\n\n| with | weir refuses | error |\n|---|---|---|\n", section)
+			fmt.Fprintf(&page, "\n## Errors about %s\n\n| with | weir refuses | reason |\n|---|---|---|\n", section)
 			previous = section
 		}
-		fmt.Fprintf(&page, "| %s | %s | `%s` %s |\n",
-			formatFeatures(r.chosen), formatFeatures(r.refused), r.key, strings.ReplaceAll(r.reason, "|", `\|`))
+		fmt.Fprintf(&page, "| %s | %s | %s |\n",
+			formatFeatures(r.chosen), formatFeatures(r.refused), strings.ReplaceAll(formatReason(r), "|", `\|`))
 	}
 	return page.String()
+}
+
+// formatReason returns the error's explanation, which follows a colon, if the words before that colon
+// only repeat the other columns. Otherwise it returns the whole error.
+func formatReason(r row) string {
+	demand, explanation, found := strings.Cut(r.reason, ": ")
+	if found && strings.HasPrefix(demand, "must ") && !strings.Contains(demand, "unless") {
+		return explanation
+	}
+	return "`" + r.key + "` " + r.reason
 }
 
 // formatFeatures lists features, and names a key once for all its values.
