@@ -18,7 +18,7 @@ Results go to stdout, and progress and errors to stderr. [Compatibility](compati
 `
 
 // examplesPattern matches the examples in a command's help. The guides have examples of their own.
-var examplesPattern = regexp.MustCompile(`Examples?:\n\n(?:  .*\n?)+`)
+var examplesPattern = regexp.MustCompile(` ?Examples?:\n+(?:  .*\n?)+`)
 
 // formatCommandReference returns the text of docs/commands.md.
 func formatCommandReference(app *kong.Application) string {
