@@ -36,7 +36,8 @@ func formatCommandReference(app *kong.Application) string {
 		}
 		fmt.Fprintf(&page, "\n## %s\n\n%s\n", strings.TrimSuffix(group.Title, ":"), strings.Join(links, ",\n"))
 		for _, command := range commands {
-			fmt.Fprintf(&page, "\n### %s\n\n%s\n\n```text\nweir %s\n```\n", command.FullPath(), escapeMarkdown(command.Help), command.Summary())
+			fmt.Fprintf(&page, "\n### %s\n\n%s\n\n```text\nweir %s\n```\n",
+				command.FullPath(), escapeMarkdown(command.Help), command.Summary())
 			if command.Parent.Name != "bench" {
 				writeHelpText(&page, examplesPattern.ReplaceAllString(command.Detail, ""))
 			}
@@ -50,8 +51,8 @@ func formatCommandLink(text string, command *kong.Node) string {
 	return fmt.Sprintf("[`%s`](#%s)", text, strings.ReplaceAll(command.FullPath(), " ", "-"))
 }
 
-// writeArguments writes a table of a command's arguments and flags. firstUses maps each row that the
-// page already has to its command. Such a row is replaced by a link.
+// writeArguments writes a table of a command's arguments and flags. firstUses maps each row that
+// the page already has to its command. Such a row is replaced by a link.
 func writeArguments(page *strings.Builder, command *kong.Node, firstUses map[string]*kong.Node) {
 	var rows, links []string
 	add := func(usage string, value *kong.Value) {

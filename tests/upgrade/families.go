@@ -23,7 +23,8 @@ var laterValues = []string{
 	"prepared-epochs prepared-steps prepared-transformers prepared-lightning",
 }
 
-// preparedSettings give --set the keys that the manual names for weir run, and keys of each section of config.yaml.
+// preparedSettings give --set the keys that the manual names for weir run, and keys of each
+// section of config.yaml.
 const preparedSettings = "step-factor best seed timeouts short-rounds uncompressed density feedback norm-bound latency patience refused"
 
 var families = []family{

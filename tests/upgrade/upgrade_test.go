@@ -100,8 +100,8 @@ func TestAllowedDifferences(t *testing.T) {
 }
 
 func TestDocumentedNames(t *testing.T) {
-	const commands = "### weir sim\n| `<config>` | A file. |\n| `-o`, `--out=DIR` | Not `--in`. |\n### weir data get\n| `--[no-]wait` | |\n" +
-		"As above: [`<config>`](#weir-sim), [`-o, --out=DIR`](#weir-sim).\n"
+	const commands = "### weir sim\n| `<config>` | A file. |\n| `-o`, `--out=DIR` | Not `--in`. |\n" +
+		"### weir data get\n| `--[no-]wait` | |\nAs above: [`<config>`](#weir-sim), [`-o, --out=DIR`](#weir-sim).\n"
 	want := []string{"data.get", "data.get--[no-]wait", "data.get--out", "data.get-o", "sim", "sim--out", "sim-o"}
 	if got := slices.Sorted(slices.Values(listCommandsAndFlags(commands))); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

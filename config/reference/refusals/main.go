@@ -77,8 +77,8 @@ func formatPage(refusals []refusal) string {
 	return page.String()
 }
 
-// formatReason returns the error's explanation, which follows a colon, if the words before that colon
-// only repeat the other columns. Otherwise it returns the whole error.
+// formatReason returns the error's explanation, which follows a colon, if the words before that
+// colon only repeat the other columns. Otherwise it returns the whole error.
 func formatReason(r row) string {
 	demand, explanation, found := strings.Cut(r.reason, ": ")
 	if found && strings.HasPrefix(demand, "must ") && !strings.Contains(demand, "unless") {
