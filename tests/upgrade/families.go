@@ -23,7 +23,8 @@ var laterValues = []string{
 	"prepared-epochs prepared-steps prepared-transformers prepared-lightning",
 }
 
-// preparedSettings give --set the keys that docs/one-script.md names, and keys of each section of config.yaml.
+// preparedSettings give --set the keys that the manual names for weir run, and keys of each
+// section of config.yaml.
 const preparedSettings = "step-factor best seed timeouts short-rounds uncompressed density feedback norm-bound latency patience refused"
 
 var families = []family{
@@ -56,7 +57,7 @@ var families = []family{
 	{
 		name: "exit", script: "script.sh", program: "script.py",
 		axes: []axis{
-			// python/README.md, "The end of a script" and "Checkpoints, copies and errors"
+			// docs/joined-scripts.md, "The end of a script" and "Checkpoints, copies and errors"
 			newAxis("EXIT", "finishes returns status exception out-of-memory wrapper killed signal-handler"),
 			newAxis("RESUME", "own-checkpoint own-counter keep starts-over"),
 			newAxis("STOP", "unlimited versions"),
