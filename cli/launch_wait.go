@@ -25,7 +25,7 @@ func (c *launchWaitCmd) Run(ctx context.Context, term console.Terminal) error {
 		stopFollowing, style := func() {}, launch.ProgressStyle{Format: formatLaunchProgress}
 		if l.CommandStart = c.commandStart; l.HasClientPerSlot() {
 			style.Footer, term = display.NewFooter(term)
-			term = launch.OmitRepeatedTracebacks(term)
+			term = launch.OmitRepeatedErrors(term)
 		}
 		if c.Client == nil && l.HasClientPerSlot() && !l.IsPrivate {
 			c.Client = &slices.Collect(l.Plan.Workers[0].Clients.All())[0]

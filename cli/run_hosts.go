@@ -65,7 +65,8 @@ func (r hostedRun) run(ctx context.Context) error {
 		fmt.Fprintln(r.term.Err, "weir: --compare needs a run that finishes within this command, so it is left out")
 	}
 	if err != nil {
-		if ctx.Err() == nil {
+		failure, hasFailed := errors.AsType[*launch.Failure](err)
+		if isPaused := hasFailed && failure.IsPaused; ctx.Err() == nil && !isPaused {
 			r.nameKeptFolders(arg)
 		}
 		return err

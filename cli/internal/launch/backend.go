@@ -84,7 +84,10 @@ type Resize struct {
 }
 
 // Failure says why a run that was started cannot finish.
-type Failure struct{ Why string }
+type Failure struct {
+	Why      string
+	IsPaused bool // the run waits for a corrected script
+}
 
 func (f *Failure) Error() string { return f.Why }
 

@@ -35,6 +35,7 @@ func AppendLog(dir, id string, write func(w io.Writer, offset int64) error) erro
 }
 
 const (
+	trainerErrorPrefix   = "weir: warning: the trainer of "
 	maxTrainerErrors     = 3
 	maxTrainerErrorBytes = 8 << 10
 	// MaxLogLineBytes limits what is read of a line.
@@ -87,7 +88,7 @@ func PrintTrainerErrors(out io.Writer, dir string, scope LogScope) {
 		text := findLastTrainerError(log, scope)
 		if key := digitsPattern.ReplaceAllString(text, ""); text != "" && !shown[key] && len(shown) < maxTrainerErrors {
 			shown[key] = true
-			fmt.Fprintf(out, "weir: warning: the trainer of %s: %s\n", id, MaskLines(text))
+			fmt.Fprintf(out, "%s%s: %s\n", trainerErrorPrefix, id, MaskLines(text))
 		}
 	})
 }

@@ -194,7 +194,7 @@ func (f *ScriptFollower) printLines(ctx context.Context, b Backend, out io.Write
 		for _, line := range lines[:count] {
 			fmt.Fprintln(&shown, MaskLines(ansi.Strip(DropRedrawnText(line))))
 		}
-		_, err := io.WriteString(out, shown.String()) // at once, for OmitRepeatedTracebacks
+		_, err := io.WriteString(out, shown.String()) // at once, for OmitRepeatedErrors
 		return err
 	})
 }

@@ -16,11 +16,11 @@ import (
 // All machines of a prepared script's launch fail alike, and its record keeps what has happened before each pause. This file keeps
 // the terminal from saying either again.
 
-// OmitRepeatedTracebacks returns a terminal that prints the frames of a Python traceback once, and afterwards only its last
-// line. A traceback must arrive in one write.
-func OmitRepeatedTracebacks(term console.Terminal) console.Terminal {
-	shown := new(sync.Map)
-	term.Out, term.Err = tracebackFilter{term.Out, shown}, tracebackFilter{term.Err, shown}
+// OmitRepeatedErrors returns a terminal that prints a Python traceback once. weir's later sentences name that error only by
+// its type. A traceback must arrive in one write.
+func OmitRepeatedErrors(term console.Terminal) console.Terminal {
+	shown := &shownErrors{places: map[string]bool{}}
+	term.Out, term.Err = errorFilter{term.Out, shown}, errorFilter{term.Err, shown}
 	return term
 }
 
@@ -38,33 +38,91 @@ func countBeforeOpenTraceback(lines []string) int {
 	return len(lines)
 }
 
-type tracebackFilter struct {
+type errorFilter struct {
 	out   io.Writer
-	shown *sync.Map // of the frames' places
+	shown *shownErrors
+}
+
+func (f errorFilter) Write(p []byte) (int, error) {
+	_, err := io.WriteString(f.out, f.shown.omitFrom(string(p)))
+	return len(p), err
+}
+
+// maxShownErrors bounds the memory of a script that prints ever new tracebacks.
+const maxShownErrors = 100
+
+// shownErrors remembers the tracebacks that a terminal has printed.
+type shownErrors struct {
+	mu        sync.Mutex
+	places    map[string]bool // of the frames of each
+	lastLines []string        // such as "KeyError: 'label'"
 }
 
 // framePlacePattern leaves out a frame's folder, which differs between machines.
 var framePlacePattern = regexp.MustCompile(`[^/"]*", line \d+`)
 
-func (f tracebackFilter) Write(p []byte) (int, error) {
+// omitFrom returns what is new in a text, and remembers its tracebacks.
+func (s *shownErrors) omitFrom(text string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	var kept strings.Builder
-	for lines := slices.Collect(strings.Lines(string(p))); len(lines) > 0; {
-		count := 1
-		if indent, isHeader := strings.CutSuffix(lines[0], tracebackHeader+"\n"); isHeader {
-			for count < len(lines) && strings.HasPrefix(lines[count], indent+" ") {
-				count++
-			}
+	hasRepeat := false
+	for lines := slices.Collect(strings.Lines(text)); len(lines) > 0; {
+		count := countTracebackLines(lines)
+		if count == 0 {
+			kept.WriteString(s.shortenQuotes(lines[0]))
+			lines = lines[1:]
+			continue
 		}
-		text, isRepeated := strings.Join(lines[:count], ""), false
-		if count > 1 {
-			_, isRepeated = f.shown.LoadOrStore(strings.Join(framePlacePattern.FindAllString(text, -1), "\n"), true)
-		}
-		if lines = lines[count:]; !isRepeated {
-			kept.WriteString(text)
+		news := s.recordTraceback(strings.Join(lines[:count-1], ""), lines[count-1])
+		kept.WriteString(news)
+		lines, hasRepeat = lines[count:], news == ""
+	}
+	if hasRepeat && strings.HasPrefix(text, trainerErrorPrefix) { // that sentence only introduces its traceback
+		return ""
+	}
+	return kept.String()
+}
+
+// countTracebackLines returns the length of the traceback with which the lines begin, or 0.
+func countTracebackLines(lines []string) int {
+	indent, isHeader := strings.CutSuffix(lines[0], tracebackHeader+"\n")
+	if !isHeader {
+		return 0
+	}
+	return 1 + slices.IndexFunc(lines, func(line string) bool { return line != lines[0] && !strings.HasPrefix(line, indent+" ") })
+}
+
+// recordTraceback returns what is new in a traceback: all of it, its last line, or nothing.
+func (s *shownErrors) recordTraceback(frames, lastLine string) string {
+	place, message := strings.Join(framePlacePattern.FindAllString(frames, -1), "\n"), strings.TrimSpace(lastLine)
+	isKnownPlace, isKnownMessage := s.places[place], slices.Contains(s.lastLines, message)
+	if !isKnownPlace && len(s.places) < maxShownErrors {
+		s.places[place] = true
+	}
+	if !isKnownMessage && len(s.lastLines) < maxShownErrors {
+		s.lastLines = append(s.lastLines, message)
+	}
+	switch {
+	case !isKnownPlace:
+		return frames + lastLine
+	case !isKnownMessage:
+		return lastLine
+	}
+	return ""
+}
+
+// shortenQuotes leaves the script's own lines as they are.
+func (s *shownErrors) shortenQuotes(line string) string {
+	if !strings.HasPrefix(line, "weir: ") && !strings.HasPrefix(line, "warning: ") {
+		return line
+	}
+	for _, message := range s.lastLines {
+		if errorType, _, hasText := strings.Cut(message, ": "); hasText {
+			line = strings.ReplaceAll(line, message, errorType)
 		}
 	}
-	_, err := io.WriteString(f.out, kept.String())
-	return len(p), err
+	return line
 }
 
 // EarlierFindings are those that a fetch has printed before the end of a run.

@@ -15,15 +15,18 @@ import (
 
 func TestATracebackIsPrintedOnce(t *testing.T) {
 	var screen strings.Builder
-	term := OmitRepeatedTracebacks(console.Terminal{Out: &screen, Err: &screen})
+	term := OmitRepeatedErrors(console.Terminal{Out: &screen, Err: &screen})
 	trace := func(indent, home string, line int) string {
 		const format = "%sTraceback (most recent call last):\n%[1]s  File \"%s/train.py\", line %d\n%[1]s    x\n%[1]sNameError: x\n"
 		return fmt.Sprintf(format, indent, home, line)
 	}
-	fmt.Fprint(term.Out, trace("", "/a", 9)+"loading\n"+trace("", "/a", 9))
-	fmt.Fprint(term.Err, "weir: gpu2 failed\n"+trace("  ", "/b", 9))
-	fmt.Fprint(term.Err, trace("  ", "/b", 10))
-	want := trace("", "/a", 9) + "loading\nNameError: x\nweir: gpu2 failed\n  NameError: x\n" + trace("  ", "/b", 10)
+	fmt.Fprint(term.Out, trace("", "/a", 9)+"loading\n"+trace("", "/a", 9)+"caught NameError: x\n")
+	fmt.Fprint(term.Err, trainerErrorPrefix+"gpu2: NameError: x\n"+trace("  ", "/b", 9))
+	fmt.Fprint(term.Err, "weir: gpu2 failed: train.py:9: NameError: x\n")
+	fmt.Fprint(term.Err, trainerErrorPrefix+"gpu3: NameError: x\n"+trace("  ", "/b", 10))
+	fmt.Fprint(term.Out, strings.Replace(trace("", "/a", 9), ": x", ": y", 1))
+	want := trace("", "/a", 9) + "loading\ncaught NameError: x\nweir: gpu2 failed: train.py:9: NameError\n" +
+		trainerErrorPrefix + "gpu3: NameError\n" + trace("  ", "/b", 10) + "NameError: y\n"
 	if screen.String() != want {
 		t.Errorf("got\n%s", &screen)
 	}

@@ -70,6 +70,6 @@ func (l *Launch) pauseIfStuck(ctx context.Context, term console.Terminal, b Back
 	if err := l.WithLock(ctx, term, func() error { return b.Pause(ctx) }); err != nil {
 		return err
 	}
-	return &Failure{Why: fmt.Sprintf("the script fails on every machine: %s\ncorrect it, and continue the run with %s; "+
-		"if the cause lay outside the script, use %s", MaskLines(common), l.FormatCommand("update"), l.FormatCommand("start"))}
+	return &Failure{IsPaused: true, Why: fmt.Sprintf("the script fails on every machine: %s\ncorrect it, and continue the run with %s --wait",
+		MaskLines(common), l.FormatCommand("update"))}
 }
