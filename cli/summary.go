@@ -342,7 +342,7 @@ func suggestLoading(dir string) string {
 	if runfolder.PathExists(dir, record.ExportFolder) {
 		line += "\n      or load " + filepath.Join(dir, record.ExportFolder) + " with from_pretrained"
 		if which == "best" {
-			line += ", which has the final model, and not the best"
+			line += ", which has the final model"
 		}
 	}
 	return line
