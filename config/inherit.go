@@ -18,6 +18,8 @@ import (
 // A key that the user did not set takes the run's value, so a changed default never locks a process
 // out of its run. The error names an explicit key that conflicts with the run. The keys of a privacy
 // section all count as set, because nodes must not be able to weaken a worker's guarantee.
+//
+// If only steerable keys conflict, the config beside the error is the one with which c resumes the run.
 func (c Config) Inherit(run []byte, rules ledger.Rules) (Config, error) {
 	next, err := c.inheritUnsetKeys(run, rules)
 	if err != nil || !c.Privacy.Enabled() || next.Privacy == c.Privacy {
@@ -45,10 +47,17 @@ func (c Config) inheritUnsetKeys(run []byte, rules ledger.Rules) (Config, error)
 			given.remove(d.Name)
 		}
 	}
-	given.merge(&source{values: maps.Clone(c.origin.explicitSettings)}) // mutually exclusive keys were checked when c was loaded
-	next := c.withSettings(given)
+	next := c.withDefaults(given)
 	if differs := Differences(run, next.Shared()); len(differs) > 0 {
-		return c, errors.New(differs[0])
+		if slices.ContainsFunc(differs, func(d string) bool { return !IsSteerable(d) }) {
+			return c, errors.New(differs[0])
+		}
+		for _, d := range allKeys() {
+			if IsSteerable(d.Name + ":") { // a target that the run has reached would end it again
+				given.remove(d.Name)
+			}
+		}
+		return c.withDefaults(given), errors.New(differs[0])
 	}
 	for _, u := range next.unusedKeys() {
 		if c.origin.explicitSettings.demandsUse(u.Key) {
@@ -57,6 +66,12 @@ func (c Config) inheritUnsetKeys(run []byte, rules ledger.Rules) (Config, error)
 		given.remove(u.Key)
 	}
 	return next, next.Validate()
+}
+
+// withDefaults adds c's explicit settings to the given ones, and resolves them.
+func (c Config) withDefaults(given settings) Config {
+	given.merge(&source{values: maps.Clone(c.origin.explicitSettings)}) // mutually exclusive keys were checked when c was loaded
+	return c.withSettings(given)
 }
 
 // isUnmodified reports whether c was loaded and no Go program has modified it since. Otherwise it

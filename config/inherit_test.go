@@ -136,3 +136,13 @@ func TestSettingsOfAnEarlierRunHaveNewerKeys(t *testing.T) {
 		t.Errorf("got %v, %v: want local.schedule.kind constant, which the file lacks", all, err)
 	}
 }
+
+func TestAResumedRunKeepsItsDefaultsButNotItsEnd(t *testing.T) {
+	own := loadText(t, "run.yaml", "stop: {versions: 30}")
+	run := loadText(t, "run.yaml", "stop: {versions: 20, patience: 3}\naggregate: {fresh: 0.25}")
+	want := loadText(t, "run.yaml", "stop: {versions: 30}\naggregate: {fresh: 0.25}")
+	got, err := own.Inherit(run.Shared(), ledger.NewestRules)
+	if err == nil || !IsSteerable(err.Error()) || got.Digest() != want.Digest() {
+		t.Errorf("differences %v, error %v", Differences(want.Shared(), got.Shared()), err)
+	}
+}

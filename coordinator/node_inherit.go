@@ -58,12 +58,14 @@ func (n *node[T]) reconcileConfigLocked(g *replica.Genesis, err error) error {
 		return err
 	}
 	next, disagreement := n.cfg.Written.Inherit(g.Config, g.Rules)
+	isCurrent := next.Rules() == n.cfg.Run.Rules() && next.Digest() == n.joinPolicy.configDigest
+	isResumable := disagreement == nil || n.cfg.Resume && !isCurrent && config.IsSteerable(disagreement.Error())
 	switch {
 	case next.Rules() != g.Rules: // this build does not support the run's semantics version
 		return err
-	case disagreement != nil && err != nil:
+	case !isResumable && err != nil:
 		return fmt.Errorf("%w: %w", replica.ErrOtherRun, disagreement)
-	case next.Rules() == n.cfg.Run.Rules() && next.Digest() == n.joinPolicy.configDigest:
+	case isCurrent:
 		return err
 	}
 	restart := &RestartError{next}
