@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -22,7 +23,7 @@ import (
 // If only steerable keys conflict, the config beside the error is the one with which c resumes the run.
 func (c Config) Inherit(run []byte, rules ledger.Rules) (Config, error) {
 	next, err := c.inheritUnsetKeys(run, rules)
-	if err != nil || !c.Privacy.Enabled() || next.Privacy == c.Privacy {
+	if !c.Privacy.Enabled() || next.Privacy == c.Privacy {
 		return next, err
 	}
 	own := next
@@ -48,16 +49,13 @@ func (c Config) inheritUnsetKeys(run []byte, rules ledger.Rules) (Config, error)
 		}
 	}
 	next := c.withDefaults(given)
+	var conflict error
 	if differs := Differences(run, next.Shared()); len(differs) > 0 {
-		if slices.ContainsFunc(differs, func(d string) bool { return !IsSteerable(d) }) {
-			return c, errors.New(differs[0])
+		if conflict = errors.New(differs[0]); slices.ContainsFunc(differs, func(d string) bool { return !IsSteerable(d) }) {
+			return c, conflict
 		}
-		for _, d := range allKeys() {
-			if IsSteerable(d.Name + ":") { // a target that the run has reached would end it again
-				given.remove(d.Name)
-			}
-		}
-		return c.withDefaults(given), errors.New(differs[0])
+		given.removeSteerable() // a target that the run has reached would end it again
+		next = c.withDefaults(given)
 	}
 	for _, u := range next.unusedKeys() {
 		if c.origin.explicitSettings.demandsUse(u.Key) {
@@ -65,7 +63,11 @@ func (c Config) inheritUnsetKeys(run []byte, rules ledger.Rules) (Config, error)
 		}
 		given.remove(u.Key)
 	}
-	return next, next.Validate()
+	return next, cmp.Or(next.Validate(), conflict)
+}
+
+func (s settings) removeSteerable() {
+	maps.DeleteFunc(s, func(key string, _ setting) bool { return IsSteerable(key + ":") })
 }
 
 // withDefaults adds c's explicit settings to the given ones, and resolves them.

@@ -146,3 +146,17 @@ func TestAResumedRunKeepsItsDefaultsButNotItsEnd(t *testing.T) {
 		t.Errorf("differences %v, error %v", Differences(want.Shared(), got.Shared()), err)
 	}
 }
+
+func TestAnotherEndDoesNotWeakenPrivacy(t *testing.T) {
+	load := func(sets ...string) Config {
+		c, err := New(append(sets, "problem={kind: program, command: [x]}", "aggregate.kind=fedavg", "privacy.kind=sample")...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	own, run := load("stop.versions=30"), load("stop.versions=20", "privacy.epsilon=50")
+	if got, err := own.Inherit(run.Shared(), ledger.NewestRules); err == nil || got.Privacy != own.Privacy {
+		t.Errorf("privacy %+v, error %v", got.Privacy, err)
+	}
+}

@@ -78,7 +78,8 @@ func (s *runSearch) nextConfig() (next config.Config, found bool) {
 		next = s.userConfig.UnderRules(rules)
 		if s.inheritUnsetKeys && len(s.runConfig) > 0 {
 			var err error
-			if next, err = s.userConfig.Inherit(s.runConfig, rules); err != nil {
+			// A client's saved state has the earlier end of a run that is being extended.
+			if next, err = s.userConfig.Inherit(s.runConfig, rules); err != nil && !config.IsSteerable(err.Error()) {
 				continue
 			}
 		}

@@ -60,3 +60,23 @@ func TestOnlyADamagedFileMayBeRemoved(t *testing.T) {
 		}
 	}
 }
+
+func TestAnExtendedRunKeepsTheDefaultsOfItsSavedState(t *testing.T) {
+	own, ownErr := config.New("stop.versions=60")
+	saved, savedErr := config.New("stop.versions=30", "local.lr=0.125")
+	if err := errors.Join(ownErr, savedErr); err != nil {
+		t.Fatal(err)
+	}
+	err := joinRun(Config{Dir: t.TempDir(), Run: own}, true, func(cfg Config) error {
+		if differs := config.DifferencesExceptStop(saved.Shared(), cfg.Run.Shared()); len(differs) > 0 {
+			return &mismatchError{err: errors.New(differs[0]), config: saved.Shared()}
+		}
+		if cfg.Run.Stop != own.Stop {
+			return errors.New("the worker has taken the earlier end")
+		}
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
