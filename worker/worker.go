@@ -181,7 +181,7 @@ func (w *worker[T]) connectComponents(random *rand.Rand) {
 	}
 	w.drain = drain[T]{
 		cfg: &w.Config, wakeLoopAt: w.wakeups.wakeLoopAt, expediteHeartbeat: w.heartbeats.expedite,
-		isEvaluating: func() bool { return w.tasks.running.Evaluate > 0 },
+		isEvaluating: func() bool { return w.tasks.running.Evaluate > 0 && !w.tasks.retrier.isStuck() },
 	}
 	w.stateStore = &stateStore{dir: w.Dir, run: &w.Run, log: w.Log, leader: &w.leader, currentStates: w.clientStates}
 	w.tasks = taskRunner[T]{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -87,11 +88,15 @@ func (w *worker[T]) retriesAllRounds() (hasRounds bool) {
 	return hasRounds
 }
 
-// evaluationRetrier repeats failed evaluations. Only the running task uses it.
+// evaluationRetrier repeats failed evaluations. Only the running task uses it, except for isStuck.
 type evaluationRetrier struct {
+	failures     atomic.Int32 // since the last success
 	hasSucceeded bool
 	hasGivenUp   bool // since the last success; a site that always fails must not delay every evaluation
 }
+
+// isStuck reports whether evaluations have failed twice in a row, so that a shutdown would wait for the next in vain.
+func (r *evaluationRetrier) isStuck() bool { return r.failures.Load() >= 2 }
 
 // centralRetryTimeout is shorter than the time after which the leader reassigns an evaluation, or every
 // worker would retry a lasting error in turn. The leader gives a failed evaluation to a second worker.
@@ -113,9 +118,14 @@ func (r *evaluationRetrier) runEvaluation(ctx context.Context, log *zap.Logger, 
 	deadline := time.Now().Add(timeout)
 	for backoff := (retry.Backoff{}); ; {
 		err := evaluate()
-		var failure *problem.Failure
+		_, hasFailed := errors.AsType[*problem.Failure](err)
+		if hasFailed {
+			r.failures.Add(1)
+		} else if err == nil {
+			r.failures.Store(0)
+		}
 		delay, _ := backoff.RecordFailure(time.Now())
-		if !errors.As(err, &failure) || time.Until(deadline) <= 0 {
+		if !hasFailed || time.Until(deadline) <= 0 {
 			r.hasSucceeded, r.hasGivenUp = r.hasSucceeded || err == nil, err != nil
 			return err
 		}
