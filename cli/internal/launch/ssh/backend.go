@@ -595,13 +595,12 @@ func (s *backend) Delete(ctx context.Context, isForced bool) error {
 	for _, own := range groupByMachine(in.selectProcesses(func(p processState) bool { return !isAnswering(p) })) {
 		fmt.Fprintf(s.term.Err, "weir: warning: %s does not answer, and keeps ~/%s\n", own[0].Machine, folder)
 	}
-	err := h.stopProcesses(ctx, in.selectProcesses(isAlive), io.Discard)
-	for _, own := range groupByMachine(in.selectProcesses(isAnswering)) {
-		if err == nil {
-			err = h.runRemotely(ctx, own[0].Machine, nil, nil, "rm -rf "+folder)
-		}
+	if err := h.stopProcesses(ctx, in.selectProcesses(isAlive), io.Discard); err != nil {
+		return err
 	}
-	return err
+	return h.visitMachines(in.selectProcesses(isAnswering), io.Discard, func(machine string, _ []Process, _ io.Writer) error {
+		return h.removeFolder(ctx, machine, folder)
+	})
 }
 
 // Update implements launch.Backend. A machine that does not answer would return with the old code and the old record.

@@ -79,8 +79,7 @@ func RemoveCopies(ctx context.Context, term console.Terminal, run launch.Runner,
 		h.Processes = append(h.Processes, Process{Machine: m.Destination})
 	}
 	return h.visitMachines(h.Processes, term.Out, func(machine string, _ []Process, out io.Writer) error {
-		// Machines may share their home, so another may remove the same files at this moment.
-		err := h.runRemotely(ctx, machine, nil, nil, fmt.Sprintf("rm -rf %s 2>/dev/null || rm -rf %[1]s", launch.CopiesParent))
+		err := h.removeFolder(ctx, machine, launch.CopiesParent)
 		if err == nil {
 			fmt.Fprintf(out, "%s has no ~/%s now\n", machine, launch.CopiesParent)
 		}

@@ -106,3 +106,8 @@ func WriteScriptFiles(term console.Terminal, dir string, p launch.Plan, machines
 	}
 	return os.WriteFile(filepath.Join(dir, "hosts"), []byte(hosts.String()), 0o666)
 }
+
+// removeFolder tries twice: machines may share their home, so another may remove the same files at this moment.
+func (h *Hosts) removeFolder(ctx context.Context, machine, folder string) error {
+	return h.runRemotely(ctx, machine, nil, nil, fmt.Sprintf("rm -rf %s 2>/dev/null || rm -rf %[1]s", folder))
+}

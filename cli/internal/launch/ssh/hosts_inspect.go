@@ -30,7 +30,8 @@ const (
 	// inspectCommand reports on the run in the folder $r, unless the process is alive in another. Releases up to 0.3.0
 	// had one folder, state. The command sleeps because the exit status is written a moment after the process has ended.
 	inspectCommand = `s=$r; if ` + isAliveCommand + `; then s=$(cat $i.run || echo state); l=$s/$i.log; ` +
-		`else l=$s/$i.log; [ -f $l ] || continue; [ -s $s/$i.exit ] || sleep 1; ` + isAliveCommand + ` || p=; fi; ` +
+		`else l=$s/$i.log; [ -f $l ] || continue; for t in 0.1 0.3 0.6; do [ -s $s/$i.exit ] || sleep $t; done; ` +
+		isAliveCommand + ` || p=; fi; ` +
 		`echo "process|$i|$s|$p|$(cat $s/$i.exit)|$(ls $s/$i/ending)|$(tail -n 1 $s/$i/run/versions.csv | cut -d , -f 1)|` +
 		`$(` + readReasonCommand + ` $s/$i/run/summary.json)"; ` +
 		`n=$(cat $s/$i.begin); tail -n +$((${n:-0} + 1)) $l | tail -n 8 | awk '{ print "|" $0 }'`

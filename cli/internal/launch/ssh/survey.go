@@ -85,6 +85,6 @@ func (s *backend) RemoveUnstarted(ctx context.Context) error {
 	}
 	h := s.newHosts(s.layout)
 	return h.visitMachines(h.Processes, io.Discard, func(machine string, _ []Process, _ io.Writer) error {
-		return h.runRemotely(ctx, machine, nil, nil, "rm -rf "+h.Dir)
+		return h.removeFolder(ctx, machine, h.Dir)
 	})
 }
