@@ -39,7 +39,10 @@ func (m *markedOutput) Write(p []byte) (int, error) {
 	if m.hasEnded {
 		return len(p), nil
 	}
-	data := append(m.held, p...)
+	data := p
+	if len(m.held) > 0 { // that is rare, and a copy of every write would slow the fetch of a model
+		data = append(m.held, p...)
+	}
 	if !m.hasBegun {
 		_, rest, isFound := bytes.Cut(data, []byte(m.begin))
 		if !isFound {
