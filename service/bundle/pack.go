@@ -44,16 +44,6 @@ func PackWithModel(file string, cfg config.Config, model string) (Bundle, error)
 	return b, checkSizeLimits(root, b.Files)
 }
 
-// PackExcept is Pack without the files for which isExcluded is true, unless the config names them.
-func PackExcept(file string, cfg config.Config, isExcluded func(path string) bool) (Bundle, error) {
-	b, root, err := listContents(file, cfg, "", "")
-	if err != nil {
-		return b, err
-	}
-	b.dropExcluded(isExcluded)
-	return b, checkSizeLimits(root, b.Files)
-}
-
 // listContents returns the bundle of a config, of any size, and the folder that its files are in.
 // If model is its problem.start, the config names modelName instead.
 func listContents(file string, cfg config.Config, model, modelName string) (b Bundle, root string, err error) {

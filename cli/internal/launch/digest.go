@@ -1,19 +1,14 @@
 package launch
 
 import (
-	"archive/tar"
 	"cmp"
-	"compress/gzip"
 	"crypto/sha256"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 
 	"weir/config"
 	"weir/kind"
-	"weir/record"
 	"weir/service/bundle"
 )
 
@@ -52,37 +47,4 @@ func hashBundle(b bundle.Bundle) (string, error) {
 	digest := sha256.New()
 	err := b.Write(digest)
 	return fmt.Sprintf("%x", digest.Sum(nil)), err
-}
-
-// hasOldDigest reports whether b is the project of a launch of format 1 or 2. That digest covers the whole text
-// of the config, so the launch's own text takes the place of b's.
-func hasOldDigest(old *Launch, b bundle.Bundle) bool {
-	stored, err := old.readProjectConfig()
-	before, beforeErr := formatWrittenSettings(stored)
-	now, nowErr := formatWrittenSettings(b.Config())
-	if cmp.Or(err, beforeErr, nowErr) != nil || before != now {
-		return false
-	}
-	digest, err := hashBundle(b.WithConfig(stored))
-	return err == nil && digest == old.Project
-}
-
-// readProjectConfig returns the text of the config that the launch's processes get.
-func (l *Launch) readProjectConfig() ([]byte, error) {
-	f, err := os.Open(l.JoinPath(ProjectFile))
-	if err != nil {
-		return config.ReadFile(l.JoinPath(ProjectFolder, record.ConfigFile))
-	}
-	defer f.Close()
-	unzipped, err := gzip.NewReader(f)
-	if err != nil {
-		return nil, err
-	}
-	for archive := tar.NewReader(unzipped); ; {
-		if h, err := archive.Next(); err != nil {
-			return nil, err
-		} else if h.Name == record.ConfigFile {
-			return io.ReadAll(archive)
-		}
-	}
 }

@@ -189,9 +189,6 @@ func Create(dir string, s Spec, p Plan, project Project, write func(*Launch, Pro
 			return l, l.writeFiles(project, write)
 		}
 		if s.Traits().Subject != Site || old.Kind != s.Kind || old.Name != s.Name { // a site keeps its state when it changes
-			if old.Format <= 2 && project.isOfOldLaunch != nil && project.isOfOldLaunch(old) {
-				l.Project = old.Project
-			}
 			if moved := builtin.UnpackAgain(old.Source + "/."); moved != "" && moved == l.Source { // each build has its own folder
 				l.Source = old.Source
 			}

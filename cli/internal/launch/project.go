@@ -25,11 +25,9 @@ import (
 
 // Project is a copy of the files that a launch needs, so that later edits do not reach it.
 type Project struct {
-	write  func(io.Writer) error // writes a tar archive, which a start model can make too large for memory
-	digest string
-	source string // the folder that the files come from
-	// isOfOldLaunch reports whether a launch of format 1 or 2, whose digest is another, has this project.
-	isOfOldLaunch       func(*Launch) bool
+	write               func(io.Writer) error // writes a tar archive, which a start model can make too large for memory
+	digest              string
+	source              string   // the folder that the files come from
 	leftOut             []string // the files and folders that are not copied
 	trainer, startModel string
 	sourceConfig        []byte // of a run, with this machine's paths
@@ -83,13 +81,6 @@ func PackRun(file string, cfg config.Config, s Spec, isExcluded ExcludeFunc) (Pr
 	project := Project{
 		write: b.Write, source: root, leftOut: b.LeftOut, trainer: FindTrainer(cfg), startModel: selection.Model, Warning: warning,
 		sourceConfig: cfg.Written(), configFile: readConfigFile(file),
-	}
-	project.isOfOldLaunch = func(old *Launch) bool {
-		if old.Format > 1 {
-			return hasOldDigest(old, b)
-		}
-		fewer, err := bundle.PackExcept(file, cfg, selection.IsExcluded) // format 1 has neither submodules nor a start model
-		return err == nil && (selection.IsShared || fewer.PrepareForSites(file) == nil) && hasOldDigest(old, fewer)
 	}
 	project.digest, err = digestWritten(b, selection.IsShared)
 	return project, err

@@ -20,7 +20,8 @@ func TestALaunchOfAReleaseCanBeRepeated(t *testing.T) {
 	if err := os.WriteFile(file, []byte("{aggregate: {kind: fedfix}, staleness: {kind: gap}}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, release := range []string{"76141677", "eaef009d", "a2a0ebf1", "198f5f89"} {
+	// Before format 3, the digest covered weir's defaults too.
+	for release, isRepeatable := range map[string]bool{"76141677": false, "eaef009d": false, "a2a0ebf1": true, "198f5f89": true} {
 		dir := t.TempDir()
 		err := os.CopyFS(dir, os.DirFS("testdata/released/"+release))
 		old, openErr := Open(dir)
@@ -40,7 +41,7 @@ func TestALaunchOfAReleaseCanBeRepeated(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := Create(dir, old.Spec, old.Plan, project, nil); (err == nil) != (sets == nil) {
+			if _, err := Create(dir, old.Spec, old.Plan, project, nil); (err == nil) != (sets == nil && isRepeatable) {
 				t.Errorf("%s with the changes %q: %v", release, sets, err)
 			}
 		}

@@ -9,7 +9,9 @@ store() {
 }
 
 resume() {
-	weir launch slurm run.yaml --workers 1 --name made # the same command changes nothing
+	if since 0.7.0; then # the digest of an earlier launch covers weir's defaults too
+		weir launch slurm run.yaml --workers 1 --name made # the same command changes nothing
+	fi
 	weir launch start launches/made
 	run_job made
 	if since 0.6.0; then # a launch of 0.5.0 has no copy of its config
