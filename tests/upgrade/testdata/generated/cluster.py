@@ -70,7 +70,8 @@ class Trainer(weir.Trainer):
         Path("evaluated-after-event").touch()
         if len(self.evaluated_after_event) >= 50 and STOP in ("target", "patience"):
             Path("overdue").touch()
-        return {"loss": LOSS_AFTER_EVENT + since, "gain": since}
+        # A final loss above 100 would count as a divergence.
+        return {"loss": LOSS_AFTER_EVENT + since / 1000, "gain": since}
 
     def validate(self, client, model, version):
         factor = 1 if EVALUATOR == "shared-test-set" else 1 + client.id / 4
