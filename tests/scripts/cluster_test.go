@@ -229,8 +229,11 @@ func TestClusterKeepsAMachinesOwnFiles_Long(t *testing.T) {
 	bash{binary(t), b.dir, b.env}.run(t, "keys", "make", "cluster.yaml")
 	start := func(flags ...string) {
 		out, _ := b.command(append([]string{"start", "--config", "run.yaml"}, flags...)...).CombinedOutput()
+		if !strings.Contains(string(out), "--fails-at-once") { // on a busy machine, the node may fail after start has returned
+			out, _ = b.command("wait").CombinedOutput()
+		}
 		if !strings.Contains(string(out), "--fails-at-once") {
-			t.Fatalf("start says:\n%s", out)
+			t.Fatalf("the node's failure is not named:\n%s", out)
 		}
 	}
 	for _, name := range []string{"train.py", "my lib/net.py", "data/train.csv", "sample.csv"} {
