@@ -46,8 +46,8 @@ type collector struct {
 	omitsMethods bool
 }
 
-// collect assembles what has arrived in the incomingFolder, and moves it into c.Dir.
-func (c *collector) collect(term console.Terminal) error {
+// collectRun assembles what has arrived in the incomingFolder, and moves it into c.Dir.
+func (c *collector) collectRun(term console.Terminal) error {
 	incoming := filepath.Join(c.Dir, incomingFolder)
 	defer os.RemoveAll(incoming) //nolint:errcheck // the machines still have these files
 	origins, err := takeOrigins(filepath.Join(incoming, local.FetchedFolder))

@@ -269,7 +269,7 @@ func collectFetched(term console.Terminal, l *launch.Launch, out string, stage l
 	collect := &collector{Dir: out, shown: l.ShownFindings(), omitsMethods: l.HasClientPerSlot()}
 	collect.amend = func(incoming string) error { return settleDelivery(l, incoming, out, stage) }
 	collect.earlier = l.ReadEarlierFindings()
-	return cmp.Or(err, copyCodeRecord(l.Dir, incoming), collect.collect(term))
+	return cmp.Or(err, copyCodeRecord(l.Dir, incoming), collect.collectRun(term))
 }
 
 // reportOutcome fetches the results of a launch whose wait has ended with outcome, and returns why the

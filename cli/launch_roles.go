@@ -173,7 +173,7 @@ func fetchEarlierRun(ctx context.Context, term console.Terminal, l *launch.Launc
 		return err
 	}
 	err := b.Fetch(ctx, incoming, launch.Finished)
-	return errors.Join(err, (&collector{Dir: out}).collect(term))
+	return errors.Join(err, (&collector{Dir: out}).collectRun(term))
 }
 
 func overridesConfig(r launch.Role) bool {
