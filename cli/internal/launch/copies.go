@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -43,6 +44,8 @@ type CopiedFile struct {
 	Digest       string `json:",omitempty"` // SHA-256; a folder has none
 	IsExecutable bool   `json:",omitzero"`
 	IsTransient  bool   `json:",omitzero"` // it must not outlast the launch
+	// Original is the name of an earlier file to which links also lead, as in a Hugging Face cache. Both share one transfer.
+	Original string `json:",omitempty"`
 }
 
 // SumSizes returns the bytes of all files.
@@ -84,8 +87,9 @@ func ResolveCopies(paths []string) (names []string, err error) {
 
 // copyLister finds the files of --copy. It follows links.
 type copyLister struct {
-	root  string
-	files []CopiedFile
+	root      string
+	files     []CopiedFile
+	originals map[string]string // the first name of each path without links
 }
 
 func (c *copyLister) add(name string, parents []os.FileInfo) error {
@@ -98,8 +102,11 @@ func (c *copyLister) add(name string, parents []os.FileInfo) error {
 	case !utf8.ValidString(name):
 		return fmt.Errorf("%q: the name is not UTF-8: rename it", name)
 	case info.Mode().IsRegular():
-		c.files = append(c.files, CopiedFile{Name: name, Size: info.Size(), Digest: "unknown", IsExecutable: info.Mode()&0o100 != 0})
-		return nil
+		f := CopiedFile{Name: name, Size: info.Size(), Digest: "unknown", IsExecutable: info.Mode()&0o100 != 0}
+		target, err := filepath.EvalSymlinks(filepath.Join(c.root, name))
+		f.Original = c.originals[target]
+		c.files, c.originals[target] = append(c.files, f), cmp.Or(f.Original, name)
+		return err
 	case !info.IsDir():
 		return fmt.Errorf("%s: is neither a file nor a folder: remove it", name)
 	case slices.ContainsFunc(parents, func(parent os.FileInfo) bool { return os.SameFile(parent, info) }):
@@ -122,7 +129,7 @@ func (l *Launch) RecordCopies(ctx context.Context, progress io.Writer) error {
 	if len(l.Copies) == 0 {
 		return nil
 	}
-	list := copyLister{root: l.Source}
+	list := copyLister{root: l.Source, originals: map[string]string{}}
 	for _, name := range l.Copies {
 		first := len(list.files)
 		if err := list.add(name, nil); err != nil {
@@ -133,9 +140,11 @@ func (l *Launch) RecordCopies(ctx context.Context, progress io.Writer) error {
 			list.files[first+i].IsTransient = isSmall || bundle.HoldsSecrets(l.Source, f.Name, f.Size)
 		}
 	}
-	meter := NewByteMeter(ctx, progress, "reading "+words.ShortList(l.Copies), SumSizes(list.files))
+	originals := slices.DeleteFunc(slices.Clone(list.files), func(f CopiedFile) bool { return f.Original != "" })
+	meter, digests := NewByteMeter(ctx, progress, "reading "+words.ShortList(l.Copies), SumSizes(originals)), map[string]string{}
 	for i, f := range list.files {
-		if f.Digest == "" {
+		if f.Digest == "" || f.Original != "" {
+			list.files[i].Digest = digests[f.Original]
 			continue
 		}
 		digest := sha256.New()
@@ -143,6 +152,7 @@ func (l *Launch) RecordCopies(ctx context.Context, progress io.Writer) error {
 			return err
 		}
 		list.files[i].Digest = fmt.Sprintf("%x", digest.Sum(nil))
+		digests[f.Name] = list.files[i].Digest
 	}
 	text, err := json.Marshal(list.files)
 	if err != nil {

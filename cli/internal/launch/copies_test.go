@@ -148,3 +148,18 @@ func TestALongCopyShowsItsProgress(t *testing.T) {
 		}
 	})
 }
+
+func TestAFileWithLinksTravelsOnce(t *testing.T) {
+	c, project := newCopyTrial(t), t.TempDir()
+	c.write(c.launch.Source, "data/equal", "first")
+	if err := os.Symlink("../a", filepath.Join(c.launch.Source, "data/deep/link")); err != nil {
+		t.Skip(err)
+	}
+	c.require(c.launch.RecordCopies(t.Context(), io.Discard))
+	c.expect(project, "data/a data/deep/b data/equal ", "first")
+	if text, err := os.ReadFile(filepath.Join(project, "files/data/deep/link")); string(text) != "first" {
+		t.Errorf("the link reads %q: %v", text, err)
+	}
+	c.write(project, "files/data/equal", "a script's")
+	c.expect(t.TempDir(), "data/equal ", "first")
+}

@@ -2,6 +2,7 @@ package launch
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -41,6 +42,9 @@ func ReadCopyList(in io.Reader) (files []CopiedFile, rest io.Reader, err error) 
 }
 
 func (f CopiedFile) nameInIndex() string { return path.Join(bundle.FilesFolder, f.Name) }
+func (f CopiedFile) nameInStore() string {
+	return path.Join(bundle.FilesFolder, cmp.Or(f.Original, f.Name))
+}
 
 // isNeededIn reports whether a project lacks the file. One that has had it keeps what its script has made of it.
 func (f CopiedFile) isNeededIn(project projectIndex) bool {
@@ -48,16 +52,18 @@ func (f CopiedFile) isNeededIn(project projectIndex) bool {
 }
 
 func (s CopyStore) has(index projectIndex, f CopiedFile) bool {
-	info, err := os.Lstat(filepath.Join(string(s), f.nameInIndex()))
-	return err == nil && index[f.nameInIndex()] == indexEntry{f.Digest, stampFile(info), true} && (info.Mode()&0o100 != 0) == f.IsExecutable
+	info, err := os.Lstat(filepath.Join(string(s), f.nameInStore()))
+	return err == nil && index[f.nameInStore()] == indexEntry{f.Digest, stampFile(info), true} && (info.Mode()&0o100 != 0) == f.IsExecutable
 }
 
-// MarkMissing returns a character for each file: 1 if the machine needs it for the project, and otherwise 0.
+// MarkMissing returns a character for each file: 1 if the machine needs its transfer for the project, and otherwise 0.
 func (s CopyStore) MarkMissing(files []CopiedFile, projectDir string) string {
 	stored, project := readIndex(string(s)), readIndex(projectDir)
+	isMarked := map[string]bool{}
 	var marks strings.Builder
 	for _, f := range files {
-		if f.Digest != "" && f.isNeededIn(project) && !s.has(stored, f) {
+		if f.Digest != "" && f.isNeededIn(project) && !isMarked[f.nameInStore()] && !s.has(stored, f) {
+			isMarked[f.nameInStore()] = true
 			marks.WriteByte('1')
 		} else {
 			marks.WriteByte('0')
@@ -76,16 +82,16 @@ func (s CopyStore) Receive(files []CopiedFile, contents io.Reader) (err error) {
 			err = fmt.Errorf("storing %s: %w", f.Name, err)
 			break
 		}
-		index[f.nameInIndex()] = indexEntry{f.Digest, stampFile(info), true}
+		index[f.nameInStore()] = indexEntry{f.Digest, stampFile(info), true}
 	}
 	return errors.Join(err, index.write(string(s)))
 }
 
 func (s CopyStore) receiveFile(f CopiedFile, contents io.Reader) (os.FileInfo, error) {
-	if err := makeRoom(string(s), f.nameInIndex()); err != nil {
+	if err := makeRoom(string(s), f.nameInStore()); err != nil {
 		return nil, err
 	}
-	to := filepath.Join(string(s), f.nameInIndex())
+	to := filepath.Join(string(s), f.nameInStore())
 	err := atomicfile.WriteNoSync(to, func(w io.Writer) error { // a sync for each of many small files would take minutes
 		digest := sha256.New()
 		if _, err := io.Copy(io.MultiWriter(w, digest), io.LimitReader(contents, f.Size)); err != nil {
@@ -145,7 +151,7 @@ func (s CopyStore) LinkInto(files []CopiedFile, projectDir string) error {
 }
 
 func (s CopyStore) linkFile(f CopiedFile, projectDir string) (indexEntry, error) {
-	from, to := filepath.Join(string(s), f.nameInIndex()), filepath.Join(projectDir, f.nameInIndex())
+	from, to := filepath.Join(string(s), f.nameInStore()), filepath.Join(projectDir, f.nameInIndex())
 	err := makeRoom(projectDir, f.nameInIndex())
 	if err == nil && os.Link(from, to) != nil { // the store may be on another disk
 		if err = atomicfile.WriteNoSync(to, CopyFile(from)); err == nil && f.IsExecutable {

@@ -263,6 +263,9 @@ func (s *backend) installAndStart(ctx context.Context, h *Hosts, processes []Pro
 	if err := cmp.Or(s.SaveSubmission(launch.Submission{}), s.ReopenResults(), s.writeCluster()); err != nil {
 		return err
 	}
+	if err := s.fillCopyStores(ctx, h, processes); err != nil {
+		return err
+	}
 	for _, own := range groupByMachine(processes) {
 		if err := s.installProject(ctx, own[0].Machine); err != nil {
 			return err

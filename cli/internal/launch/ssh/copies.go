@@ -1,9 +1,12 @@
 package ssh
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 
@@ -12,16 +15,12 @@ import (
 	"weir/internal/words"
 )
 
-// installCopies gives a project on a machine the files of --copy. It sends only those that the machine has not kept.
-func (s *backend) installCopies(ctx context.Context, machine, project string) error {
+// readCopies returns the files of --copy that the machines keep, and those that end with the launch.
+func (s *backend) readCopies() (kept, transient []launch.CopiedFile, err error) {
 	if len(s.Copies) == 0 {
-		return nil
+		return nil, nil, nil
 	}
 	files, err := s.ReadCopies()
-	if err != nil {
-		return err
-	}
-	var kept, transient []launch.CopiedFile
 	for _, f := range files {
 		if f.IsTransient {
 			transient = append(transient, f)
@@ -29,26 +28,63 @@ func (s *backend) installCopies(ctx context.Context, machine, project string) er
 			kept = append(kept, f)
 		}
 	}
-	store := s.NameCopyStore()
-	if err := s.installThroughStore(ctx, machine, project, kept, store, ", and kept in ~/"+store+" for the next run"); err != nil {
-		return err
-	}
-	return s.installThroughStore(ctx, machine, project, transient, s.NameRemoteFolder()+"/"+launch.TransientStore, ", for this run only")
+	return kept, transient, err
 }
 
-// installThroughStore takes a store relative to the machine's home. fate tells the user how long the files stay.
-func (s *backend) installThroughStore(ctx context.Context, machine, project string, files []launch.CopiedFile, store, fate string) error {
-	if len(files) == 0 {
-		return nil
+// fillCopyStores sends the large files to all machines at the same time. Machines may share their home, and so their store:
+// the one that makes a folder there sends, and installCopies later gives the others what they still lack.
+func (s *backend) fillCopyStores(ctx context.Context, h *Hosts, processes []Process) error {
+	kept, _, err := s.readCopies()
+	if err != nil || len(kept) == 0 {
+		return err
 	}
-	h := s.newHosts(s.layout)
-	runStep := func(verb string, write func(io.Writer) error, out io.Writer) error {
-		command := fmt.Sprintf(`./weir launch step copies %s "$home/%s" %s`, verb, store, project)
-		return h.runRemotely(ctx, machine, write, out, "home=$PWD; "+h.inDir(command))
+	lock := s.NameCopyStore() + "/lock-" + rand.Text()
+	command := fmt.Sprintf("umask 077; if [ -x %s/weir ] && mkdir -p %s && mkdir %s; then echo is-locked; fi", h.Dir, path.Dir(lock), lock)
+	return h.visitMachines(processes, io.Discard, func(machine string, _ []Process, _ io.Writer) error {
+		var answer strings.Builder
+		if err := h.runRemotely(ctx, machine, nil, &answer, command); err != nil || !strings.Contains(answer.String(), "is-locked") {
+			return err
+		}
+		return cmp.Or(s.sendMissingCopies(ctx, machine, launch.ProjectFolder, kept), h.removeFolder(ctx, machine, lock))
+	})
+}
+
+// installCopies gives a project on a machine the files of --copy. It sends only those that the machine has not kept.
+func (s *backend) installCopies(ctx context.Context, machine, project string) error {
+	kept, transient, err := s.readCopies()
+	for _, files := range [][]launch.CopiedFile{kept, transient} {
+		if err != nil || len(files) == 0 {
+			continue
+		}
+		if err = s.sendMissingCopies(ctx, machine, project, files); err == nil {
+			err = s.runCopyStep(ctx, machine, "link", project, files, nil, nil)
+		}
 	}
-	writeList := func(w io.Writer) error { return launch.WriteCopyList(w, files) }
+	return err
+}
+
+// locateStore returns the store of a file, relative to a machine's home. fate tells the user how long the file stays.
+func (s *backend) locateStore(f launch.CopiedFile) (store, fate string) {
+	if f.IsTransient {
+		return s.NameRemoteFolder() + "/" + launch.TransientStore, ", for this run only"
+	}
+	return s.NameCopyStore(), ", and kept in ~/" + s.NameCopyStore() + " for the next run"
+}
+
+// runCopyStep takes files of one store. Without in, the step reads their list.
+func (s *backend) runCopyStep(ctx context.Context, machine, verb, project string, files []launch.CopiedFile, in input, out io.Writer) error {
+	if in == nil {
+		in = func(w io.Writer) error { return launch.WriteCopyList(w, files) }
+	}
+	store, _ := s.locateStore(files[0])
+	h, command := s.newHosts(s.layout), fmt.Sprintf(`./weir launch step copies %s "$home/%s" %s`, verb, store, project)
+	return h.runRemotely(ctx, machine, in, out, "home=$PWD; "+h.inDir(command))
+}
+
+// sendMissingCopies takes files of one store.
+func (s *backend) sendMissingCopies(ctx context.Context, machine, project string, files []launch.CopiedFile) error {
 	var marks launch.LimitedBuffer
-	if err := runStep("missing", writeList, &marks); err != nil {
+	if err := s.runCopyStep(ctx, machine, "missing", project, files, nil, &marks); err != nil {
 		return err
 	}
 	var missing []launch.CopiedFile
@@ -57,19 +93,22 @@ func (s *backend) installThroughStore(ctx context.Context, machine, project stri
 			missing = append(missing, f)
 		}
 	}
+	if len(missing) == 0 {
+		return nil
+	}
 	paths := slices.DeleteFunc(slices.Clone(s.Copies), func(path string) bool {
 		return !slices.ContainsFunc(missing, func(f launch.CopiedFile) bool { return strings.HasPrefix(f.Name+"/", path+"/") })
 	})
 	names, size := launch.MaskLines(words.ShortList(paths)), launch.SumSizes(missing)
-	if len(missing) > 0 {
-		meter := launch.NewByteMeter(ctx, s.term.Err, fmt.Sprintf("copying %s to %s", names, machine), size)
-		if err := runStep("receive", func(w io.Writer) error { return s.WriteCopies(w, meter, missing) }, nil); err != nil {
-			return err
-		}
-		fmt.Fprintf(s.term.Err, "copied %s to %s: %s with %s, verified%s\n",
-			names, machine, words.Count(len(missing), "file"), words.Bytes(uint64(size)), fate)
+	meter := launch.NewByteMeter(ctx, s.term.Err, fmt.Sprintf("copying %s to %s", names, machine), size)
+	write := func(w io.Writer) error { return s.WriteCopies(w, meter, missing) }
+	if err := s.runCopyStep(ctx, machine, "receive", project, missing, write, nil); err != nil {
+		return err
 	}
-	return runStep("link", writeList, nil)
+	_, fate := s.locateStore(missing[0])
+	fmt.Fprintf(s.term.Err, "copied %s to %s: %s with %s, verified%s\n",
+		names, machine, words.Count(len(missing), "file"), words.Bytes(uint64(size)), fate)
+	return nil
 }
 
 // RemoveCopies removes what the machines have kept of --copy. A running launch has its own links to those files.
