@@ -16,13 +16,14 @@ type launchWaitCmd struct {
 	launchFetchCmd
 	Client *uint32 `placeholder:"N" help:"Also show what the script of this client prints (default: none, or after weir run the first)."`
 
-	commandStart time.Time // of weir run
+	commandStart  time.Time                   // of weir run
+	describeModel func(parameters int) string // see launch.ProgressStyle
 }
 
 // Run waits for the end of a run or a sweep, and fetches its results.
 func (c *launchWaitCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.withBackend(term, func(l *launch.Launch, b launch.Backend) error {
-		stopFollowing, style := func() {}, launch.ProgressStyle{Format: formatLaunchProgress}
+		stopFollowing, style := func() {}, launch.ProgressStyle{Format: formatLaunchProgress, DescribeModel: c.describeModel}
 		if l.CommandStart = c.commandStart; l.HasClientPerSlot() {
 			style.Footer, term = display.NewFooter(term)
 			term = launch.OmitRepeatedErrors(term)

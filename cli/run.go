@@ -90,7 +90,7 @@ func (c *runCmd) Run(ctx context.Context, term console.Terminal, parsed *kong.Co
 		gpus := listGPUs(ctx)
 		return explainLackOfMemory(simulatedRun{c, term, scratch, gpus}.run(ctx), len(c.Simulate), len(gpus))
 	}
-	return hostedRun{c, term, scratch}.run(ctx)
+	return (&hostedRun{runCmd: c, term: term, scratch: scratch}).run(ctx)
 }
 
 // nameScript returns the name of the script's file or module, which names its runs.

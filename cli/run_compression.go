@@ -62,21 +62,24 @@ func (c compressionChoice) findMinParameters() int {
 
 func (c compressionChoice) savesTime() bool { return c.parameters >= c.findMinParameters() }
 
+// explain says why the model is compressed.
 func (c compressionChoice) explain() string {
-	var reason string
-	switch smallest := c.findMinParameters(); {
-	case c.parameters >= alwaysCompressedParameters:
-		reason = "the model is too large for the nodes to log in every round, so weir compresses its changes"
-	case c.parameters > 0:
+	reason := "the model is too large for the nodes to log in every round, so weir compresses its changes"
+	if c.parameters < alwaysCompressedParameters {
 		reason = fmt.Sprintf("at %.0f Mbit/s, a round's transfers would take %s, so weir compresses the changes of the model",
 			c.bytesPerSecond*8/1e6, console.FormatSeconds(denseRoundBytes*float64(c.parameters)/c.bytesPerSecond))
-	case smallest < alwaysCompressedParameters:
-		reason = fmt.Sprintf("at %.0f Mbit/s for each machine, weir compresses changes if the model has %d parameters or more",
-			c.bytesPerSecond*8/1e6, smallest)
-	default:
-		reason = fmt.Sprintf("weir compresses changes if the model has %d parameters or more", smallest)
 	}
 	return reason + ": --set compress.kind=identity --set compress.down.kind=identity sends them exactly"
+}
+
+// announceFrom returns a launch.ProgressStyle.DescribeModel. Only a machine that has loaded the script knows the model's size.
+func (c compressionChoice) announceFrom(minParameters int) func(int) string {
+	return func(parameters int) string {
+		if c.parameters = parameters; parameters < minParameters {
+			return ""
+		}
+		return c.explain()
+	}
 }
 
 // measureEncoding returns the seconds in which this machine compresses one parameter.

@@ -35,9 +35,11 @@ type hostedRun struct {
 	*runCmd
 	term    console.Terminal
 	scratch string
+
+	describeModel func(parameters int) string // nil unless weir has chosen the compression
 }
 
-func (r hostedRun) run(ctx context.Context) error {
+func (r *hostedRun) run(ctx context.Context) error {
 	began := time.Now()
 	dir, out, err := r.createLaunch(ctx)
 	if err != nil {
@@ -60,7 +62,7 @@ func (r hostedRun) run(ctx context.Context) error {
 	if !r.DDP {
 		fmt.Fprintf(r.term.Err, "  add a machine  %s --add HOST\n", l.FormatCommand("scale"))
 	}
-	err = (&launchWaitCmd{launchFetchCmd: launchFetchCmd{arg, out}, commandStart: began}).Run(ctx, r.term)
+	err = (&launchWaitCmd{launchFetchCmd: launchFetchCmd{arg, out}, commandStart: began, describeModel: r.describeModel}).Run(ctx, r.term)
 	if err != nil && r.Compare {
 		fmt.Fprintln(r.term.Err, "weir: --compare needs a run that finishes within this command, so it is left out")
 	}
@@ -84,7 +86,7 @@ func (r hostedRun) run(ctx context.Context) error {
 }
 
 // nameKeptFolders says where the machines have their files of a run whose result is in doubt.
-func (r hostedRun) nameKeptFolders(arg launchArg) {
+func (r *hostedRun) nameKeptFolders(arg launchArg) {
 	_ = arg.withScriptBackend(r.term, func(l *launch.Launch, b launch.ScriptBackend) error { // the user may have deleted the launch
 		fmt.Fprintf(r.term.Err, "weir: the machines keep their files of this run: %s --force removes them\n  %s\n",
 			l.FormatCommand("delete"), strings.Join(b.ListFolders(), "\n  "))
@@ -103,7 +105,7 @@ func (a launchArg) withScriptBackend(term console.Terminal, use func(*launch.Lau
 }
 
 // createLaunch returns the folders of the launch and of its results.
-func (r hostedRun) createLaunch(ctx context.Context) (dir, out string, err error) {
+func (r *hostedRun) createLaunch(ctx context.Context) (dir, out string, err error) {
 	name, err := r.chooseName()
 	if err != nil {
 		return "", "", err
@@ -176,7 +178,7 @@ func recordOut(dir, out, invocation string) error {
 }
 
 // prepareLaunch finds the mistakes that need no script, the quickest first. It returns the first port of the nodes.
-func (r hostedRun) prepareLaunch(ctx context.Context, dir string) (firstPort int, err error) {
+func (r *hostedRun) prepareLaunch(ctx context.Context, dir string) (firstPort int, err error) {
 	err = launchArg{dir}.withScriptBackend(r.term, func(l *launch.Launch, b launch.ScriptBackend) (err error) {
 		if err = b.PrepareMachines(ctx); err != nil {
 			return err
@@ -193,7 +195,7 @@ func (r hostedRun) prepareLaunch(ctx context.Context, dir string) (firstPort int
 const masterPortOffset = 100
 
 // placeRanks returns problem.ranks and problem.master. A machine for which the user has given no number has a rank for each GPU.
-func (r hostedRun) placeRanks(ctx context.Context, dir string, given []int, firstPort int) (ranks []int, master string, err error) {
+func (r *hostedRun) placeRanks(ctx context.Context, dir string, given []int, firstPort int) (ranks []int, master string, err error) {
 	err = launchArg{dir}.withScriptBackend(r.term, func(l *launch.Launch, b launch.ScriptBackend) error {
 		gpus, err := b.CountGPUs(ctx)
 		if err != nil {
@@ -217,7 +219,7 @@ func (r hostedRun) placeRanks(ctx context.Context, dir string, given []int, firs
 }
 
 // chooseCompression measures the links, and adds compression to sections unless the user's settings exclude it.
-func (r hostedRun) chooseCompression(ctx context.Context, dir string, sections *runSections) {
+func (r *hostedRun) chooseCompression(ctx context.Context, dir string, sections *runSections) {
 	var choice compressionChoice
 	// After an error the start fails, and says why.
 	_ = launchArg{dir}.withScriptBackend(r.term, func(_ *launch.Launch, b launch.ScriptBackend) (err error) {
@@ -228,12 +230,12 @@ func (r hostedRun) chooseCompression(ctx context.Context, dir string, sections *
 	chosen.isCompressed, chosen.minCompressedParameters = true, choice.findMinParameters()
 	if _, _, err := r.loadConfig(r.scratch, chosen); err == nil {
 		*sections = chosen
-		fmt.Fprintln(r.term.Err, choice.explain())
+		r.describeModel = choice.announceFrom(chosen.minCompressedParameters)
 	}
 }
 
 // chooseName returns SCRIPT-N, with a number that neither a run nor a launch has.
-func (r hostedRun) chooseName() (string, error) {
+func (r *hostedRun) chooseName() (string, error) {
 	base, err := launch.ConvertName(r.nameScript())
 	if err != nil || len(base) > 24 { // the number needs room too
 		base = "script"
@@ -247,7 +249,7 @@ func (r hostedRun) chooseName() (string, error) {
 }
 
 // removeUnstartedLaunch removes a launch that has left at most weir itself on its machines.
-func (r hostedRun) removeUnstartedLaunch(ctx context.Context, dir string) error {
+func (r *hostedRun) removeUnstartedLaunch(ctx context.Context, dir string) error {
 	return launchArg{dir}.withScriptBackend(r.term, func(l *launch.Launch, b launch.ScriptBackend) error {
 		if l.HasSubmission() {
 			return nil
@@ -258,7 +260,7 @@ func (r hostedRun) removeUnstartedLaunch(ctx context.Context, dir string) error 
 }
 
 // printComparison runs the script alone on the fastest machine, and prints both results.
-func (r hostedRun) printComparison(
+func (r *hostedRun) printComparison(
 	ctx context.Context, l *launch.Launch, b launch.ScriptBackend, out string, took time.Duration,
 ) error {
 	loaded, err := record.Open(out)

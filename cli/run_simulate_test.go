@@ -29,12 +29,14 @@ func TestCompressionMustSaveTime(t *testing.T) {
 	}
 }
 
-func TestTheChoiceForAnUnknownModelNamesItsSize(t *testing.T) {
-	for rate, want := range map[float64]string{
-		0:   "weir compresses changes if the model has 4000000 parameters or more: ",
-		1e6: "at 8 Mbit/s for each machine, weir compresses changes if the model has 6251 parameters or more: ",
+func TestOnlyAModelThatIsCompressedIsAnnounced(t *testing.T) {
+	announce := compressionChoice{bytesPerSecond: 1e6}.announceFrom(6251)
+	for parameters, want := range map[int]string{
+		6250: "",
+		1e6:  "at 8 Mbit/s, a round's transfers would take 8",
+		4e6:  "the model is too large",
 	} {
-		if got := (compressionChoice{bytesPerSecond: rate}).explain(); !strings.HasPrefix(got, want) {
+		if got := announce(parameters); !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

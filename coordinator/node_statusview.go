@@ -63,6 +63,7 @@ func (n *node[T]) publishStatusLocked() {
 	}
 	if p := n.state.Problem; p != nil {
 		s.run.Data, s.run.Partition, s.run.Choices = n.cfg.Run.DescribeData(p), p.Partition, p.Choices
+		s.run.Parameters = p.Dim
 	}
 	s.node = web.NodeStatus{
 		Version: l.Version(), Digest: digest.Digest, DigestAt: digest.Version, LogBytes: n.snapshots.bytesSinceSnapshot,

@@ -2,6 +2,7 @@ package record
 
 import (
 	"slices"
+	"strings"
 
 	"weir/config"
 )
@@ -14,6 +15,9 @@ func (s *Summary) addDescription(storedConfig []byte) {
 	}
 	if cfg, err := config.ParseStored(storedConfig); err == nil { // it may name a kind that only another build has
 		d := cfg.DescribeRun()
+		if s.Parameters > 0 && s.Parameters < cfg.Compress.MinParameters { // this model was sent exactly
+			d.Methods = slices.DeleteFunc(d.Methods, func(m config.Method) bool { return strings.HasPrefix(m.Section, "compress") })
+		}
 		s.Methods, s.Choices = d.Methods, slices.Concat(d.Choices, s.Choices)
 	}
 }

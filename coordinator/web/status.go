@@ -34,6 +34,7 @@ type Status struct {
 
 	// With stop.steps: that limit, the samples of the committed updates, and the newest rate that a program has reported.
 	StepBudget   uint64   `json:"step_budget,omitzero"`
+	Parameters   int      `json:"parameters,omitzero"` // of the model, once known
 	Samples      uint64   `json:"samples,omitzero"`
 	LearningRate *float64 `json:"learning_rate,omitempty"`
 	// Gain is nil unless the run measures it.

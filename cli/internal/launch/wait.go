@@ -198,6 +198,17 @@ type ProgressStyle struct {
 	Format func(web.Status) string
 	// Footer takes the progress of a prepared script, which has its own format. It may be nil.
 	Footer *display.Footer
+	// DescribeModel returns a line about a model with so many parameters, or "". It may be nil.
+	DescribeModel func(parameters int) string
+}
+
+func (p *ProgressStyle) printModelOnce(out io.Writer, parameters int) {
+	if p.DescribeModel != nil && parameters > 0 {
+		if line := p.DescribeModel(parameters); line != "" {
+			fmt.Fprintln(out, line)
+		}
+		p.DescribeModel = nil
+	}
 }
 
 // maxFooterInterval is the time between two observations of a run that somebody watches.
@@ -234,6 +245,7 @@ func (l *Launch) Wait(ctx context.Context, term console.Terminal, b Backend, sty
 			lastAnswer = time.Now()
 		}
 		if s.Status != nil {
+			style.printModelOnce(term.Err, s.Status.Parameters)
 			mayBeStuck := s.Stage == Running && hasRetried(s.Status) // the printer drops that finding
 			printer.printNotices(s.Status)
 			if s.Stage == Running {
