@@ -13,6 +13,8 @@ import (
 	"weir/config"
 	"weir/internal/ending"
 	"weir/internal/finding"
+	"weir/internal/hostnames"
+	"weir/internal/phase"
 	"weir/record"
 )
 
@@ -82,6 +84,19 @@ func TestAnUpdateOfAFinishedScriptAdvisesWhatWeirRunTakes(t *testing.T) {
 		l := &launch.Launch{Spec: launch.Spec{IsFromRun: true, IsDDP: isDDP}}
 		if err := checkUpdatable(l, results, config.Config{}, false); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestTheSummaryNamesTheMachineThatHasWrittenNoExport(t *testing.T) {
+	for client, want := range []bool{false, true} {
+		dir, ended := t.TempDir(), phase.History{Client: client, To: 9, Seconds: map[phase.Name]float64{phase.Saving: 1}}
+		hosts := record.Hosts{Names: hostnames.Names{Clients: []string{"gpu1", "gpu2"}}, Scripts: []phase.History{ended}}
+		if err := hosts.Write(dir); err != nil {
+			t.Fatal(err)
+		}
+		if got := suggestLoading(dir); strings.Contains(got, "gpu1 was lost, and so has written no export/") != want {
+			t.Errorf("client %d has ended: %s", client, got)
 		}
 	}
 }

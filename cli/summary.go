@@ -344,6 +344,9 @@ func suggestLoading(dir string) string {
 		if which == "best" {
 			line += ", which has the final model"
 		}
+	} else if hosts := record.ReadHosts(dir); hosts.HasMissedEnd(0) { // only client 0 exports
+		line += fmt.Sprintf("\n      for a Hugging Face model, then call save_pretrained: %s was lost, and so has written no %s/",
+			hosts.Names.NameClient(0), record.ExportFolder)
 	}
 	return line
 }

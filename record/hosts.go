@@ -3,6 +3,7 @@ package record
 import (
 	"os"
 	"path/filepath"
+	"slices"
 
 	"weir/internal/atomicfile"
 	"weir/internal/finding"
@@ -38,6 +39,15 @@ func (h Hosts) Write(dir string) error {
 		return err
 	}
 	return atomicfile.WriteBytes(filepath.Join(dir, HostsFile), text)
+}
+
+// HasMissedEnd reports whether a client's script was gone when another one left its loop.
+func (h Hosts) HasMissedEnd(client int) bool {
+	i := slices.IndexFunc(h.Scripts, func(s phase.History) bool { return s.Client == client })
+	return slices.ContainsFunc(h.Scripts, func(other phase.History) bool {
+		saving := other.Seconds[phase.Saving]
+		return saving > 0 && (i < 0 || h.Scripts[i].Seconds[phase.Saving] == 0 && h.Scripts[i].To < other.To-saving)
+	})
 }
 
 // ListCrashes returns a finding for each script that has crashed.

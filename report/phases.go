@@ -1,7 +1,9 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"weir/internal/phase"
@@ -31,6 +33,7 @@ func phasesSection(m record.Hosts) section {
 	}
 	timeline := chart.Timeline{Label: "phases of the machines", X: chart.Axis{Label: "time", Unit: chart.Seconds}, End: m.Seconds}
 	drawn, head := panel{Wide: true}, []string{"machine", "start"}
+	m, losses := addFinalAbsences(m)
 	var used []int
 	for i, shown := range shownPhases {
 		if slices.ContainsFunc(m.Scripts, func(h phase.History) bool { return h.Seconds[shown.name] > 0 }) {
@@ -56,7 +59,11 @@ func phasesSection(m record.Hosts) section {
 		for _, crash := range h.Crashes {
 			lane.Cross = append(lane.Cross, crash.Time)
 		}
-		if n := len(h.Spans); n > 0 && h.Spans[n-1].To < h.To {
+		lastSeen, isLost := losses[h.Client]
+		if isLost {
+			lane.Cross = append(lane.Cross, lastSeen)
+		}
+		if n := len(h.Spans); n > 0 && h.Spans[n-1].To < cmp.Or(lastSeen, h.To) {
 			drawn.Note = "The chart has only the first phases of so long a run. The table has all."
 		}
 		lane.Note = lane.Name
@@ -70,8 +77,8 @@ func phasesSection(m record.Hosts) section {
 		}
 	}
 	table.Grid = newTextTable(rows)
-	if len(m.ListCrashes()) > 0 {
-		drawn.Legend = append(drawn.Legend, legendEntry{"a crash", "cross", 7})
+	if len(m.ListCrashes())+len(losses) > 0 {
+		drawn.Legend = append(drawn.Legend, legendEntry{"a crash, or a lost machine", "cross", 7})
 	}
 	drawn.Chart = timeline.SVG()
 	return section{
@@ -79,6 +86,23 @@ func phasesSection(m record.Hosts) section {
 		Note:   "The chart's training includes the exchange after each round, and the wait for the other machines. The table has them apart.",
 		Panels: []panel{drawn, table},
 	}
+}
+
+// addFinalAbsences counts a script that has never returned as absent until the last one has ended. losses has the time at
+// which each such client's own history ends.
+func addFinalAbsences(m record.Hosts) (amended record.Hosts, losses map[int]float64) {
+	end := slices.MaxFunc(m.Scripts, func(a, b phase.History) int { return cmp.Compare(a.To, b.To) }).To
+	amended, losses = m, map[int]float64{}
+	amended.Scripts = slices.Clone(m.Scripts)
+	for i, h := range m.Scripts {
+		if m.HasMissedEnd(h.Client) {
+			seconds := map[phase.Name]float64{}
+			maps.Copy(seconds, h.Seconds)
+			seconds[phase.Absent] += end - h.To
+			losses[h.Client], amended.Scripts[i].Seconds, amended.Scripts[i].To = h.To, seconds, end
+		}
+	}
+	return amended, losses
 }
 
 // crashesSection lists why scripts had to start again.

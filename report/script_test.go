@@ -109,3 +109,20 @@ func TestAScriptsPageHasItsCommandAndTheVerdictOfItsComparison(t *testing.T) {
 		t.Errorf("the page begins with %q", lede)
 	}
 }
+
+func TestALostMachineIsAwayUntilTheEnd(t *testing.T) {
+	s := phasesSection(record.Hosts{Seconds: 50, Scripts: []phase.History{
+		{Client: 0, To: 10, Seconds: map[phase.Name]float64{phase.Training: 10}},
+		{Client: 1, To: 45, Seconds: map[phase.Name]float64{phase.Training: 40, phase.Saving: 5}},
+	}})
+	var lost []string
+	for _, cell := range s.Panels[1].Grid.Rows[0][2:] {
+		lost = append(lost, strings.Join(strings.Fields(cell.Text), " "))
+	}
+	if got := strings.Join(lost, ", "); got != "10 s, 35 s, 0 s, 5 s, 50 s" {
+		t.Errorf("training, away, after the loop, end and fetch, total: %s", got)
+	}
+	if legend := fmt.Sprint(s.Panels[0].Legend); !strings.Contains(legend, "a lost machine") {
+		t.Error(legend)
+	}
+}
