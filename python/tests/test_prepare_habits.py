@@ -490,6 +490,40 @@ for count, _ in enumerate(weir.prepare(model, optimizer).range(60, every={every}
     assert ended.returncode == bool(words) and (words or "") in ended.stderr, ended.stderr
 
 
+_EPOCHS = """
+for epoch in loader.epochs(4):
+    for batch in loader:
+        train(batch)
+    model.eval()
+    if epoch == 2:
+        break
+"""
+_STEPS = """
+for step, batch in loader.steps(100, every=10):
+    train(batch)
+    if {}:
+        model.eval()
+        break
+"""
+
+
+@pytest.mark.parametrize(
+    "loop, is_refused",
+    [
+        pytest.param(_EPOCHS, False, id="after an epoch"),
+        pytest.param(_STEPS.format("step == 20"), False, id="early step", marks=full),
+        pytest.param(_STEPS.format("step == 99"), False, id="last step", marks=full),
+        pytest.param(_STEPS.format("step > 12"), True, id="amid", marks=full),
+    ],
+)
+def test_a_break_after_a_validation_is_refused_only_within_a_round(
+    tmp_path: Path, loop: str, is_refused: bool
+) -> None:
+    ended, kinds = simulate(tmp_path, "loader = weir.prepare(model, optimizer, loader)" + loop)
+    assert ended.returncode == is_refused and "own_model" not in kinds, ended.stderr
+    assert ("calls model.eval() within a round" in ended.stderr) == is_refused
+
+
 @pytest.mark.parametrize("every", [25, pytest.param(59, marks=full), pytest.param(20, marks=full)])
 def test_with_every_the_batchs_number_and_the_last_one_see_the_global_model(tmp_path, every):
     source = f"""

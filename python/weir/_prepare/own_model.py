@@ -37,7 +37,9 @@ class OwnModelWatch:
         self.is_in_step, self._has_evaluated = True, False
 
     def end_step(self) -> None:
-        """Runs after that iteration."""
+        """Runs after that iteration, and after a `break`, which may follow a validation."""
+        if not self.is_in_step:
+            return
         self.is_in_step, written, self._written = False, self._written, []
         for path in map(Path, filter(os.path.isfile, written)):
             if path.stat().st_size >= self._min_model_bytes and not _is_declared(path):
@@ -57,8 +59,9 @@ class OwnModelWatch:
 
         def note_mode(module: Any, mode: bool = True) -> None:
             if not mode and id(module) in roots:
-                self._has_evaluated = True
-                if not self.is_in_step:
+                if self.is_in_step:
+                    self._has_evaluated = True
+                else:
                     self._timeline.note_judgement(is_save=False)
 
         self._wrap(torch.nn.Module, "train", note_mode, hooks)
