@@ -19,6 +19,11 @@ type launchDeleteCmd struct {
 
 // Run removes a launch, unless that would lose a result.
 func (c *launchDeleteCmd) Run(ctx context.Context, term console.Terminal) error {
+	results := filepath.Join(c.Dir, "..", "..", runfolder.DefaultParent, filepath.Base(c.Dir))
+	if !runfolder.PathExists(c.Dir, "") && hasFetchedEnd(results) { // weir run or --wait has cleaned up
+		_, err := fmt.Fprintf(term.Out, "%s is deleted already, and its results are in %s\n", c.Dir, results)
+		return err
+	}
 	err := c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
 		return c.deleteState(ctx, term, l, b)
 	})

@@ -17,6 +17,7 @@ type launchWaitCmd struct {
 	Client *uint32 `placeholder:"N" help:"Also show what the script of this client prints (default: none, or after weir run the first)."`
 
 	commandStart  time.Time                   // of weir run
+	isCleanedUp   bool                        // the caller deletes the launch
 	describeModel func(parameters int) string // see launch.ProgressStyle
 }
 
@@ -46,14 +47,14 @@ func (c *launchWaitCmd) Run(ctx context.Context, term console.Terminal) error {
 		}
 		err := c.reportOutcome(ctx, term, l, b, outcome)
 		if err != nil && l.IsFromRun && !runfolder.PathExists(l.Dir, "") && hasFetchedEnd(l.Out) {
-			// weir run follows its launch through an update, and deletes it after a success.
-			_, err = fmt.Fprintf(term.Out, "%s has ended, and weir run has fetched its results into %s\n", l.Name, l.Out)
+			// weir run or --wait may follow the same launch, and deletes it after a success.
+			_, err = fmt.Fprintf(term.Out, "%s has ended, and another command has fetched its results into %s\n", l.Name, l.Out)
 			return err
 		}
 		if ctx.Err() != nil {
 			fmt.Fprintf(term.Err, "weir: the results are not fetched yet: %s fetches them\n", l.FormatCommand("wait"))
 		}
-		if err == nil && l.IsFromRun && c.commandStart.IsZero() { // weir run itself deletes its launch
+		if err == nil && l.IsFromRun && !c.isCleanedUp {
 			fmt.Fprintf(term.Err, "the machines keep their files of this run: %s removes them\n", l.FormatCommand("delete"))
 		}
 		return err
@@ -62,7 +63,7 @@ func (c *launchWaitCmd) Run(ctx context.Context, term console.Terminal) error {
 
 // waitFlag lets one command continue a launch, and follow it.
 type waitFlag struct {
-	Wait bool `help:"Then show the progress, and fetch the results, as weir launch wait does."`
+	Wait bool `help:"Then show the progress, and fetch the results, as weir launch wait does. A launch of weir run is then deleted, as by that command."`
 }
 
 // followStart says what comes after a start, or does that.
@@ -72,7 +73,15 @@ func (f waitFlag) followStart(ctx context.Context, term console.Terminal, arg la
 	case err != nil || l.Traits().Subject == launch.Site:
 		return err
 	case f.Wait:
-		return (&launchWaitCmd{launchFetchCmd: launchFetchCmd{launchArg: arg}}).Run(ctx, term)
+		wait := launchWaitCmd{launchFetchCmd: launchFetchCmd{launchArg: arg}}
+		if l.IsFromRun {
+			lock, err := lockCleanUp(l)
+			wait.isCleanedUp = err == nil && lock.Close() == nil
+		}
+		if err = wait.Run(ctx, term); err == nil && wait.isCleanedUp {
+			arg.cleanUp(ctx, term)
+		}
+		return err
 	}
 	_, err = fmt.Fprintf(term.Out, "next: %s\n", l.FormatCommand("wait"))
 	return err

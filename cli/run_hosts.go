@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"weir/cli/console"
@@ -21,6 +22,7 @@ import (
 	"weir/cli/internal/launch"
 	"weir/cli/internal/runfolder"
 	"weir/config"
+	"weir/internal/dirlock"
 	"weir/internal/finding"
 	"weir/internal/words"
 	"weir/problem/program"
@@ -49,7 +51,7 @@ func (r *hostedRun) run(ctx context.Context) error {
 	if err := (&launchStartCmd{launchArg: arg}).Run(ctx, silent); err != nil {
 		err = errors.Join(err, r.removeUnstartedLaunch(ctx, dir))
 		if ctx.Err() == nil { // a launch that has trained already stays
-			r.nameKeptFolders(arg)
+			arg.nameKeptFolders(r.term)
 		}
 		return err
 	}
@@ -57,19 +59,26 @@ func (r *hostedRun) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	lock, err := lockCleanUp(l)
+	if err != nil {
+		return err
+	}
+	unlock := sync.OnceValue(lock.Close)
+	defer unlock() //nolint:errcheck // it ends with the process
 	fmt.Fprintf(r.term.Err, "%s is started. From another terminal, in this folder:\n  pause          %s\n  resume         %s --wait\n",
 		l.Name, l.FormatCommand("pause"), l.FormatCommand("start"))
 	if !r.DDP {
 		fmt.Fprintf(r.term.Err, "  add a machine  %s --add HOST\n", l.FormatCommand("scale"))
 	}
-	err = (&launchWaitCmd{launchFetchCmd: launchFetchCmd{arg, out}, commandStart: began, describeModel: r.describeModel}).Run(ctx, r.term)
+	wait := launchWaitCmd{launchFetchCmd: launchFetchCmd{arg, out}, commandStart: began, isCleanedUp: true, describeModel: r.describeModel}
+	err = wait.Run(ctx, r.term)
 	if err != nil && r.Compare {
 		fmt.Fprintln(r.term.Err, "weir: --compare needs a run that finishes within this command, so it is left out")
 	}
 	if err != nil {
 		failure, hasFailed := errors.AsType[*launch.Failure](err)
 		if isPaused := hasFailed && failure.IsPaused; ctx.Err() == nil && !isPaused {
-			r.nameKeptFolders(arg)
+			arg.nameKeptFolders(r.term)
 		}
 		return err
 	}
@@ -78,17 +87,39 @@ func (r *hostedRun) run(ctx context.Context) error {
 			return r.printComparison(ctx, l, b, out, time.Since(began))
 		})
 	}
-	script, _ := delivery.Read(out)
-	if !script.IsWhole() || errors.Is(err, launch.ErrNotUndone) || (&launchDeleteCmd{launchArg: arg}).Run(ctx, silent) != nil {
-		r.nameKeptFolders(arg)
+	if unlock() != nil || errors.Is(err, launch.ErrNotUndone) {
+		arg.nameKeptFolders(r.term)
+	} else {
+		arg.cleanUp(ctx, r.term)
 	}
 	return err
 }
 
+// lockCleanUp is held by weir run while it follows its launch. No other command then cleans up, since --compare needs the machines.
+func lockCleanUp(l *launch.Launch) (*dirlock.Folder, error) {
+	return dirlock.Lock(l.JoinPath("locks", "clean-up"))
+}
+
+// cleanUp deletes a launch of weir run that has just been fetched, unless its result is in doubt.
+func (a launchArg) cleanUp(ctx context.Context, term console.Terminal) {
+	l, err := launch.Open(a.Dir)
+	if err != nil { // another command has deleted it
+		return
+	}
+	results, silent := l.ReadResults(), console.Terminal{Out: io.Discard, Err: term.Err}
+	switch isWhole := hasFetchedEnd(results.Dir); {
+	case isWhole && results.Missing != "": // a deletion would wait for that machine again
+		fmt.Fprintf(term.Err, "weir: when all machines answer, %s removes the run from them; --force skips a lost one\n",
+			l.FormatCommand("delete"))
+	case !isWhole || (&launchDeleteCmd{launchArg: a}).Run(ctx, silent) != nil:
+		a.nameKeptFolders(term)
+	}
+}
+
 // nameKeptFolders says where the machines have their files of a run whose result is in doubt.
-func (r *hostedRun) nameKeptFolders(arg launchArg) {
-	_ = arg.withScriptBackend(r.term, func(l *launch.Launch, b launch.ScriptBackend) error { // the user may have deleted the launch
-		fmt.Fprintf(r.term.Err, "weir: the machines keep their files of this run: %s --force removes them\n  %s\n",
+func (a launchArg) nameKeptFolders(term console.Terminal) {
+	_ = a.withScriptBackend(term, func(l *launch.Launch, b launch.ScriptBackend) error { // the user may have deleted the launch
+		fmt.Fprintf(term.Err, "weir: the machines keep their files of this run: %s --force removes them\n  %s\n",
 			l.FormatCommand("delete"), strings.Join(b.ListFolders(), "\n  "))
 		return nil
 	})

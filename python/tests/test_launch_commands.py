@@ -65,7 +65,9 @@ def test_one_command_updates_a_run_that_trains_and_fetches_its_results(lab, is_f
         run.communicate(timeout=DEADLINE)
     assert ended.returncode == 0 and "pausing train-1" in ended.stderr, ended.stderr
     assert "has lost the validation" not in ended.stderr
-    assert is_followed or f"weir launch delete {LAUNCH} removes them" in ended.stderr
+    assert not (project / LAUNCH).exists() and not list(lab.glob("home/*/weir-launches/*"))
+    assert "is deleted already" in run_weir(project, "launch", "delete", LAUNCH).stdout
+    assert run_weir(project, "launch", "delete", "launches/trian-1").returncode == 2
     assert [file.name for file in (project / "runs/train-1/output").iterdir()] == ["edited"]
     page = (project / "runs/train-1/report.html").read_text()
     assert "weir run --hosts=a,b" in page and "s3cret" not in page
@@ -79,6 +81,7 @@ def test_delete_fetches_from_a_machine_that_is_back(lab):
         (lab / "go").touch()
         errors = run.communicate(timeout=DEADLINE)[1]
     assert run.returncode == 0, errors
+    assert errors.count("has ended at version") == 1 and "a:weir-launches" not in errors, errors
     record = project / "runs/train-1/hosts.json"
     seconds = json.loads(record.read_text())["seconds"]
     refused = run_weir(project, "launch", "delete", LAUNCH)
