@@ -18,6 +18,7 @@ import (
 
 	"weir/cli/console"
 	"weir/cli/internal/display"
+	"weir/cli/internal/launch"
 	"weir/cli/internal/remote"
 	"weir/cli/local"
 	"weir/config"
@@ -133,6 +134,9 @@ func readNodeURLs(dir string) ([]string, error) {
 	path := filepath.Join(dir, "cluster.json")
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
+		if l, err := launch.Open(dir); err == nil {
+			return nil, console.Usagef("%s: is the folder of a launch: use %s", dir, l.FormatCommand("status"))
+		}
 		if _, err := os.Stat(filepath.Join(dir, "summary.json")); err == nil {
 			return nil, console.Usagef("%s: that run is over: weir report %s shows its results", dir, dir)
 		}
