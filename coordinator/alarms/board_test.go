@@ -69,6 +69,20 @@ func TestAlarmsOfRoundsWithoutSteps(t *testing.T) {
 	}
 }
 
+func TestAFailingScriptIsNotThreatenedWithExclusion(t *testing.T) {
+	for problem, want := range map[string]string{
+		"{kind: none, dim: 3}":                               "typo; 3 consecutive failures would exclude it from the run",
+		"{kind: program, command: [script], prepared: true}": "typo",
+	} {
+		cfg := load(t, "clients: {count: 1}\nproblem: "+problem)
+		a := New(&cfg, zap.NewNop())
+		a.RecordRoundResult(0, 1, "typo", false)
+		if all := a.List(); len(all) != 1 || !strings.HasSuffix(all[0].Text, want) {
+			t.Errorf("%+v", all)
+		}
+	}
+}
+
 // A disk without room is named. A node keeps the alarm about its disk when it no longer leads.
 func TestAlarmsNameAFullDisk(t *testing.T) {
 	cfg := load(t, "clients: {count: 6}")

@@ -106,7 +106,10 @@ func (a *Board) RecordRoundResult(id uint32, seq uint64, why string, succeeded b
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if why != "" {
-		evidence := finding.Evidence{"round": seq, "limit": client.MostFailed}
+		evidence := finding.Evidence{"round": seq}
+		if !a.cfg.Problem.IsPrepared() { // weir run pauses a script that keeps failing before that limit
+			evidence["limit"] = client.MostFailed
+		}
 		a.setAlarmLocked(true, finding.New(finding.FailingClient, evidence).Of(id).Quoting(why))
 	} else if succeeded {
 		a.clearAlarmLocked(alarmKey{web.FailingClient, id})

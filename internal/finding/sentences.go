@@ -290,8 +290,8 @@ var rules = joinRules(
 		SlowLink: {text: "client {client}'s transfers take {ratio:%.1f}x longer since round {since} ({now}, was {before}): check " +
 			"the network link and the machine of {worker}"},
 		LateClient: {text: "client {client}'s updates have arrived too late to count since round {since}: {advice}"},
-		FailingClient: {text: "client {client} failed in round {round}: {quote}; {limit} consecutive failures would exclude it " +
-			"from the run"},
+		FailingClient: {text: "client {client} failed in round {round}: {quote}[; {limit} consecutive failures would exclude it " +
+			"from the run]"},
 		LargeUpdates: {
 			text: "client {client} on {worker}: {count} updates were refused as too large[ ({key})]: {next}",
 			phrases: map[string]string{
