@@ -44,6 +44,8 @@ type collector struct {
 	amend func(incoming string) error
 	// omitsMethods leaves out the policy and the choices, which the start has printed.
 	omitsMethods bool
+	// mayBeExtended is set for a launch that was updated, and has not finished since.
+	mayBeExtended bool
 }
 
 // collectRun assembles what has arrived in the incomingFolder, and moves it into c.Dir.
@@ -61,6 +63,14 @@ func (c *collector) collectRun(term console.Terminal) error {
 		return err
 	}
 	loaded, err := record.Open(incoming)
+	if err == nil && c.hasFinishedRecord(loaded) {
+		fmt.Fprintf(term.Out, "%v, so %s keeps the run that has ended at version %d\n", errPendingExtension, c.Dir, loaded.Summary.Versions)
+		logs, _ := fs.Glob(os.DirFS(incoming), "*.log") // the pattern is valid
+		for _, name := range logs {
+			err = errors.Join(err, os.Rename(filepath.Join(incoming, name), filepath.Join(c.Dir, name)))
+		}
+		return cmp.Or(err, errPendingExtension)
+	}
 	if err == nil {
 		err = c.makeRoom(term, incoming, loaded.Setting("name"))
 	}
@@ -89,6 +99,19 @@ func (c *collector) collectRun(term console.Terminal) error {
 	_, err = fmt.Fprintf(term.Out, "the run %s %s version %d: weir report %s\n",
 		loaded.Setting("name"), state, loaded.Summary.Versions, display.ShellQuote(c.Dir))
 	return err
+}
+
+// errPendingExtension says that a folder keeps its finished run, although the cluster has reopened that run.
+var errPendingExtension = errors.New("the extension has made no version yet")
+
+// hasFinishedRecord reports whether c.Dir has the finished run of which fetched is an extension without any progress.
+func (c *collector) hasFinishedRecord(fetched *record.Loaded) bool {
+	if !c.mayBeExtended || hasEnded(fetched.Summary) || len(c.listCollected()) == 0 {
+		return false
+	}
+	earlier, err := record.Open(c.Dir)
+	return err == nil && config.IsStopCondition(earlier.Summary.StoppedBy) && earlier.Setting("name") == fetched.Setting("name") &&
+		earlier.Summary.Versions == fetched.Summary.Versions
 }
 
 func (c *collector) printWarnings(out io.Writer, s *record.Summary) {

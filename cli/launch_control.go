@@ -237,12 +237,14 @@ func (c *launchFetchCmd) fetchResultsLocked(
 			fmt.Fprintln(term.Err, err)
 			lacking, err = err, nil
 		case isMissing:
-			fmt.Fprintf(term.Err, "weir: warning: some results are missing; repeat this command when their machines answer, "+
-				"or give them up with delete --force:\n%v\n", err)
+			fmt.Fprintf(term.Err, "weir: warning: some results are missing; use %s when their machines answer, "+
+				"or give them up with delete --force:\n%v\n", l.FormatCommand("fetch"), err)
 			lacking, err = err, nil
 		}
 		if collectErr := collectFetched(term, l, out, stage); errors.Is(collectErr, errForeignFile) {
 			lacking = errors.Join(lacking, collectErr)
+		} else if errors.Is(collectErr, errPendingExtension) {
+			stage = launch.Running // the cluster may have rounds that the folder lacks
 		} else {
 			err = cmp.Or(err, collectErr)
 		}
@@ -268,7 +270,7 @@ func collectFetched(term console.Terminal, l *launch.Launch, out string, stage l
 	}
 	collect := &collector{Dir: out, shown: l.ShownFindings(), omitsMethods: l.HasClientPerSlot()}
 	collect.amend = func(incoming string) error { return settleDelivery(l, incoming, out, stage) }
-	collect.earlier = l.ReadEarlierFindings()
+	collect.earlier, collect.mayBeExtended = l.ReadEarlierFindings(), l.IsUpdated && stage != launch.Finished
 	return cmp.Or(err, copyCodeRecord(l.Dir, incoming), collect.collectRun(term))
 }
 

@@ -52,7 +52,12 @@ func (c *launchUpdateCmd) Run(ctx context.Context, term console.Terminal) error 
 		if err != nil {
 			return err
 		}
-		if err := cmp.Or(checkSameRun(l, results, cfg), checkUpdatable(l, results, cfg, steering.ChangesStop())); err != nil {
+		// After an extension that has failed, the results are still those of the finished run.
+		isExtended := steering.ChangesStop()
+		if s, _, _ := record.ReadSummary(results); l.IsUpdated && hasEnded(s) && !l.ReadResults().IsFinal {
+			isExtended, minVersion = true, max(minVersion, s.Versions+1)
+		}
+		if err := cmp.Or(checkSameRun(l, results, cfg), checkUpdatable(l, results, cfg, isExtended)); err != nil {
 			return err
 		}
 		cfg, rateNotice, err := steering.LoadConfigFrom(l.JoinPath(launch.SourceConfigFile), results, minVersion)

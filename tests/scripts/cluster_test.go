@@ -133,6 +133,15 @@ func TestClusterStartFails_Long(t *testing.T) {
 	}
 }
 
+func TestClusterResumesNoRunThatTheMachinesLack(t *testing.T) {
+	b := newBash(t, scriptsDir+"cluster", "WEIR="+binary(t), "MACHINES="+t.TempDir(), pathWithWeir(t))
+	b.write(t, "hosts", "coordinator node-1 h1\nworker worker-1 h1\nworker worker-2 h2\n")
+	b.write(t, "cluster.yaml", local)
+	b.write(t, "first.yaml", tinyRun)
+	b.refuse(t, "the machines have no run first in the folder weir: weir launch start launches/hosts-weir begins it",
+		"start", "--config", "first.yaml", "--insecure", "--resume")
+}
+
 // TestClusterRunsTwice_Long begins in the folders of a release, which had one state folder for each process.
 func TestClusterRunsTwice_Long(t *testing.T) {
 	suite.Long(t)
@@ -158,7 +167,11 @@ func TestClusterRunsTwice_Long(t *testing.T) {
 	b.refuse(t, "the run first has ended", start...)
 	extend := append(start, "--resume", "--set", "stop.versions=8")
 	b.refuse(t, "seed: 2 here, 1 in the run", append(extend, "--set", "seed=2")...)
-	b.run(t, extend...)
+	failed, _ := b.command(append(extend, "--setup", "exit 1")...).CombinedOutput()
+	if out, err := b.command("wait").CombinedOutput(); err == nil || !strings.Contains(string(out), "keeps the run that has ended at version 5") {
+		t.Errorf("after a failed extension, wait says:\n%s%s", failed, out)
+	}
+	b.run(t, append(extend, "--setup", "true")...)
 	if out := b.run(t, "wait"); !strings.Contains(out, "the run first has ended at version 8") {
 		t.Errorf("wait says:\n%s", out)
 	}

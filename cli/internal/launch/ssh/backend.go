@@ -44,6 +44,7 @@ type backend struct {
 	lingering, stuck stopwatch
 	saving, offline  stopwatch
 	lost             stopwatch
+	observed         inspection // by the last Observe
 }
 
 // maxOfflineTime is how long weir run waits while no machine answers, as on a laptop without its network.
@@ -314,6 +315,7 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 	if err != nil {
 		return launch.State{}, err
 	}
+	s.observed = in
 	isOffline := s.IsFromRun && len(in.selectProcesses(isAnswering)) == 0
 	if offlineTime := s.offline.measureDuration(isOffline); isOffline {
 		s.stuck, s.lingering = stopwatch{}, stopwatch{} // the machines may answer again one by one
@@ -395,9 +397,30 @@ func (s *backend) ControlRun(ctx context.Context, command ...string) error {
 // Fetch implements launch.Backend. The record of one node is enough.
 func (s *backend) Fetch(ctx context.Context, dir string, stage launch.Stage) error {
 	if s.HasClientPerSlot() {
+		s := s.skipSilentMachines()
 		return scriptFetch{s, s.newHosts(s.layout), dir}.fetchAll(ctx, stage)
 	}
-	return launch.WrapMissing(s.fetchProcesses(ctx, dir, s.chooseAllResults))
+	err := s.fetchProcesses(ctx, dir, s.chooseAllResults)
+	mayHaveRun := func(p processState) bool { return !isAnswering(p) || p.runDir != "" }
+	if err != nil && s.Roles != nil && s.observed != nil && !slices.ContainsFunc(s.observed, mayHaveRun) { // its launch cannot know that
+		return console.Usagef("the machines have no run %s in the folder %s: %s begins it", s.Roles.RunName, s.Roles.Dir, s.FormatCommand("start"))
+	}
+	return launch.WrapMissing(err)
+}
+
+// skipSilentMachines returns a backend that does not ask the machines that have just failed to answer Observe. Each step of
+// a fetch would wait for them again.
+func (s *backend) skipSilentMachines() *backend {
+	quick := *s
+	quick.run = func(ctx context.Context, env []string, in io.Reader, out io.Writer, name string, args ...string) error {
+		for _, p := range s.observed {
+			if !isAnswering(p) && p.Machine == args[len(args)-2] {
+				return errors.Unwrap(p.err) // the caller adds the machine's name again
+			}
+		}
+		return s.run(ctx, env, in, out, name, args...)
+	}
+	return &quick
 }
 
 // chooseAllResults returns the flags with which a process sends all that it may.

@@ -76,6 +76,30 @@ func TestAddingAMachineStartsNoScriptThatHasJustEnded(t *testing.T) {
 	})
 }
 
+func TestAFetchDoesNotWaitAgainForALostMachine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, _ := newAnsweredBackend(t, 0, func(machine, _ string, _ io.Reader, _ io.Writer) error {
+			if machine != "gpu1" {
+				return nil
+			}
+			time.Sleep(10 * time.Second)
+			return errors.New("ssh: timed out")
+		})
+		if err := b.SaveSubmission(launch.Submission{}); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		_, err := b.Observe(t.Context())
+		if err == nil {
+			err = b.Fetch(t.Context(), t.TempDir(), launch.Finished)
+		}
+		isMissing := errors.As(err, new(*launch.MissingResults))
+		if time.Since(began) != 10*time.Second || !isMissing || !strings.Contains(err.Error(), "worker-0: gpu1: ssh: timed out") {
+			t.Error(time.Since(began), err)
+		}
+	})
+}
+
 func TestAMissingPackageOfWeirIsNotInstalled(t *testing.T) {
 	if advice := adviseOnMissingModule("ModuleNotFoundError: No module named 'weir'", "gpu1"); !strings.Contains(advice, "PYTHONPATH") {
 		t.Error(advice)
