@@ -78,18 +78,6 @@ func (c ClientIDs) Len() int {
 	return n
 }
 
-// findCommonID returns an id that is in both sets, and false if they are disjoint.
-func (c ClientIDs) findCommonID(other ClientIDs) (uint32, bool) {
-	for _, a := range c.ranges {
-		for _, b := range other.ranges {
-			if first := max(a.first, b.first); first <= min(a.last, b.last) {
-				return first, true
-			}
-		}
-	}
-	return 0, false
-}
-
 // String formats the set in the form that UnmarshalText parses.
 func (c ClientIDs) String() string {
 	var parts []string

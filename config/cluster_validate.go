@@ -1,9 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 )
@@ -48,12 +50,8 @@ func (c Cluster) Validate() error {
 		key := fmt.Sprintf("workers[%d]", i)
 		check.checkID(names, key+".id", w.ID)
 		check.require(w.Clients.Len() > 0, key+".clients", "must name the clients that the worker hosts, such as 0-12,20")
-		for j, other := range c.Workers[:i] {
-			if id, twice := w.Clients.findCommonID(other.Clients); twice {
-				check.require(false, key+".clients", "client %d is on workers[%d], %s, already", id, j, other.ID)
-			}
-		}
 	}
+	check.checkSharedClients()
 	heartbeat, election := time.Duration(c.Timeouts.Heartbeat), time.Duration(c.Timeouts.Election)
 	check.require(heartbeat == 0 || heartbeat >= minHeartbeatTimeout, "timeouts.heartbeat", "must be at least %v", minHeartbeatTimeout)
 	check.require(
@@ -63,6 +61,34 @@ func (c Cluster) Validate() error {
 	)
 	check.checkExternalNATS()
 	return joinErrors(check.errs)
+}
+
+// checkSharedClients refuses a client that two workers host. It sorts their ranges, since there may be too many to compare in pairs.
+func (c *clusterValidator) checkSharedClients() {
+	type hostedRange struct {
+		idRange
+		worker int
+	}
+	var all []hostedRange
+	for i, w := range c.Workers {
+		for _, r := range w.Clients.ranges {
+			all = append(all, hostedRange{r, i})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b hostedRange) int { return cmp.Compare(a.first, b.first) })
+	isReported := map[int]bool{}
+	var furthest hostedRange
+	for i, r := range all {
+		earlier, later := min(furthest.worker, r.worker), max(furthest.worker, r.worker)
+		if i > 0 && r.first <= furthest.last && !isReported[later] {
+			isReported[later] = true
+			key := fmt.Sprintf("workers[%d].clients", later)
+			c.require(false, key, "client %d is on workers[%d], %s, already", r.first, earlier, c.Workers[earlier].ID)
+		}
+		if i == 0 || r.last > furthest.last {
+			furthest = r
+		}
+	}
 }
 
 // checkID checks that an id is unique, and valid as a folder name and in a NATS subject.

@@ -40,6 +40,9 @@ func ReverseMoves(moves []Move) (back []Move) {
 // MaxNodes is more than any run needs: each further node slows down every commit.
 const MaxNodes = 9
 
+// maxWorkers keeps the cluster file, which has two keys for each worker, within the limit for YAML files.
+const maxWorkers = 49_000
+
 // NewPlan divides the clients into equal ranges.
 func NewPlan(prefix string, nodes, workers, clients int) (Plan, error) {
 	p := Plan{Prefix: prefix}
@@ -63,6 +66,9 @@ func NewPlan(prefix string, nodes, workers, clients int) (Plan, error) {
 }
 
 func checkWorkerCount(workers, clients int) error {
+	if workers > maxWorkers {
+		return console.Usagef("%d workers: must be at most %d (a worker can host many clients)", workers, maxWorkers)
+	}
 	if workers < 1 || workers > clients {
 		return console.Usagef("%d workers: must be between 1 and %d, the number of clients", workers, clients)
 	}

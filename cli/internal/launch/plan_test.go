@@ -1,8 +1,13 @@
 package launch
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+
+	"weir/config"
 )
 
 // After any change, every client has one worker, shares differ by one at most, and the moves are
@@ -47,5 +52,26 @@ func TestReassignMovesFewClients(t *testing.T) {
 				t.Fatalf("%d to %d workers: %v are not where the moves put them", before, after, hosts)
 			}
 		}
+	}
+}
+
+func TestTheLargestPlanHasAClusterFileThatLoads(t *testing.T) {
+	if _, err := NewPlan("", MaxNodes, maxWorkers+1, maxWorkers+1); err == nil || !strings.Contains(err.Error(), "at most 49000") {
+		t.Errorf("one worker too many: got %v", err)
+	}
+	plan, err := NewPlan("", MaxNodes, maxWorkers, maxWorkers)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var nodes []config.Node
+	for _, id := range plan.Nodes {
+		nodes = append(nodes, config.Node{ID: id, Host: id, Raft: 1, NATS: 2, Routes: 3, HTTP: 4})
+	}
+	path := filepath.Join(t.TempDir(), ClusterFile)
+	if err := os.WriteFile(path, formatCluster(nodes, plan.Workers), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := config.LoadCluster(path); err != nil {
+		t.Error(err)
 	}
 }

@@ -33,6 +33,7 @@ func ParseHostFile(text string) (entries []HostEntry, err error) {
 	if !strings.Contains(text, "\n") { // as old Macs end their lines
 		text = strings.ReplaceAll(text, "\r", "\n")
 	}
+	indices := map[string]int{}
 	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		words := strings.Fields(spacedEqualsPattern.ReplaceAllString(line, "$1="))
@@ -43,9 +44,10 @@ func ParseHostFile(text string) (entries []HostEntry, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
-		if at := slices.IndexFunc(entries, func(e HostEntry) bool { return e.Destination == entry.Destination }); at >= 0 {
+		if at, isRepeated := indices[entry.Destination]; isRepeated {
 			entries[at].Slots = min(max(entries[at].Slots, 1)+max(entry.Slots, 1), maxSlots)
 		} else {
+			indices[entry.Destination] = len(entries)
 			entries = append(entries, entry)
 		}
 	}
