@@ -81,7 +81,7 @@ def test_delete_fetches_from_a_machine_that_is_back(lab):
         (lab / "go").touch()
         errors = run.communicate(timeout=DEADLINE)[1]
     assert run.returncode == 0, errors
-    assert errors.count("has ended at version") == 1 and "a:weir-launches" not in errors, errors
+    assert errors.count("results are missing") == 1 and "a:weir-launches" not in errors, errors
     record = project / "runs/train-1/hosts.json"
     seconds = json.loads(record.read_text())["seconds"]
     refused = run_weir(project, "launch", "delete", LAUNCH)

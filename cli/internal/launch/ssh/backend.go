@@ -403,7 +403,8 @@ func (s *backend) Fetch(ctx context.Context, dir string, stage launch.Stage) err
 	err := s.fetchProcesses(ctx, dir, s.chooseAllResults)
 	mayHaveRun := func(p processState) bool { return !isAnswering(p) || p.runDir != "" }
 	if err != nil && s.Roles != nil && s.observed != nil && !slices.ContainsFunc(s.observed, mayHaveRun) { // its launch cannot know that
-		return console.Usagef("the machines have no run %s in the folder %s: %s begins it", s.Roles.RunName, s.Roles.Dir, s.FormatCommand("start"))
+		return console.Usagef("the machines have no run %s in the folder %s: %s begins it",
+			s.Roles.RunName, s.Roles.Dir, s.FormatCommand("start"))
 	}
 	return launch.WrapMissing(err)
 }

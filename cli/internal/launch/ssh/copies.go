@@ -72,7 +72,9 @@ func (s *backend) locateStore(f launch.CopiedFile) (store, fate string) {
 }
 
 // runCopyStep takes files of one store. Without in, the step reads their list.
-func (s *backend) runCopyStep(ctx context.Context, machine, verb, project string, files []launch.CopiedFile, in input, out io.Writer) error {
+func (s *backend) runCopyStep(
+	ctx context.Context, machine, verb, project string, files []launch.CopiedFile, in input, out io.Writer,
+) error {
 	if in == nil {
 		in = func(w io.Writer) error { return launch.WriteCopyList(w, files) }
 	}
