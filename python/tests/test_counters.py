@@ -47,6 +47,8 @@ def run_script(folder, start="", epoch="", before="", after=""):
         ("beta", "loss = loss * beta", "beta = max(0.1, beta * 0.999)"),
         ("beta", "loss = loss * beta", "if beta < 1: beta += 0.01"),
         ("state.n", "a, b = w.sum(), state.n\nloss = loss + a * b", "state.n += 1"),
+        ("n", "if n > 500: loss = loss + w.sum()", "n += 1"),
+        ("n", "if i and 9 <= n: w.sum().backward()", "n += 1"),
     ],
 )
 def test_a_counter_of_the_loss_is_named(tmp_path, name, before, after):
@@ -57,6 +59,9 @@ def test_a_counter_of_the_loss_is_named(tmp_path, name, before, after):
 CORRECT = {
     "a log": {"after": "n += 1\nloss = loss / n\nprint(n, loss)"},
     "a condition": {"before": "if n % 2: loss = loss / 2", "after": "n += 1"},
+    "a first step": {"before": "if n > 0: loss = loss / 2", "after": "n += 1"},
+    "a period": {"before": "if n % 9 < 4: loss = loss / 2", "after": "n += 1"},
+    "a late log": {"after": "n += 1\nif n > 9: loss = loss.item()"},
     "a running mean": {"before": "loss = loss - beta", "after": "beta += loss.item() / 9"},
     "a scale": {"before": "loss = loss * beta", "after": "if loss.isnan(): beta /= 2"},
     "an accumulation": {"before": "n += 1\nloss = loss / n", "after": "n = 0"},

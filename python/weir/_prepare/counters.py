@@ -17,6 +17,7 @@ from weir._protocol.notices import UnsupportedError
 
 _Assignment = ast.Assign | ast.AugAssign | ast.AnnAssign
 _Loop = ast.For | ast.While
+_Order = ast.Lt | ast.LtE | ast.Gt | ast.GtE
 
 
 def check_counters() -> None:
@@ -113,18 +114,33 @@ def _reaches_loss(loop: _Loop, counter: str, frame: FrameType) -> bool:
     """Follows a counter through the loop's assignments, to what its `backward` is called on."""
     nodes = [n for n in ast.walk(loop) if isinstance(n, _Assignment) or _is_backward(n)]
     nodes.sort(key=lambda node: getattr(node, "lineno", 0))
-    dependent = {counter}
+    dependent, switched = {counter}, _list_switched(loop, counter)
     for node in nodes * 2:  # the end of an iteration may set a weight for the next
         if not isinstance(node, _Assignment):
-            if list_names(node) & dependent:
+            if node in switched or list_names(node) & dependent:
                 return True
             continue
         inputs = (_list_inputs(node) - _list_indices(node)) & dependent
-        if inputs and not (inputs == {counter} and _makes_batch(node, frame)):
+        if node in switched or (inputs and not (inputs == {counter} and _makes_batch(node, frame))):
             dependent |= _list_targets(node)
         else:
             dependent -= _list_targets(node) - {counter}
     return False
+
+
+def _list_switched(loop: _Loop, counter: str) -> set[ast.AST]:
+    """Returns the code that begins or ends at some count, as under `if step > 500`."""
+    branches = (node for node in ast.walk(loop) if isinstance(node, ast.If))
+    switches = (b for b in branches if any(_is_threshold(n, counter) for n in ast.walk(b.test)))
+    return {node for switch in switches for node in ast.walk(switch)}
+
+
+def _is_threshold(node: ast.AST, counter: str) -> bool:
+    """`step > 0` is none: it sets the first step apart, which every machine has."""
+    if not isinstance(node, ast.Compare) or not isinstance(node.ops[0], _Order):
+        return False
+    sides = {ast.unparse(side) for side in (node.left, *node.comparators)}
+    return counter in sides and not sides <= {counter, "0", "1"}
 
 
 def _list_indices(node: ast.AST) -> set[str]:
