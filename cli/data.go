@@ -31,7 +31,7 @@ type dataFlag struct {
 // formatDataFlag returns the --data flag for a suggested follow-up command, or "" if none is
 // needed.
 func (d dataFlag) formatDataFlag() string {
-	if d.Data == "data" || d.Data == os.Getenv("WEIR_DATA") {
+	if d.Data == "" || d.Data == "data" || d.Data == os.Getenv("WEIR_DATA") {
 		return ""
 	}
 	return " --data " + display.ShellQuote(d.Data)

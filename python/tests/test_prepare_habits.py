@@ -178,6 +178,8 @@ def test_each_habit_that_weir_cannot_follow_is_refused_early(tmp_path, words):
     source = HABITS.format(offset=offset, before="", inside=UNSERVED[words], limit=30)
     ended, _ = simulate(tmp_path, source)
     assert ended.returncode == 1 and words in ended.stderr, ended.stderr
+    assert not ("start a new run" in ended.stderr and "--resume" in ended.stderr)
+    assert "--data" not in ended.stderr
 
 
 def test_what_the_script_declares_is_not_refused(tmp_path):

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"weir/cli/console"
 	"weir/cli/internal/display"
@@ -95,7 +96,8 @@ func (j *Run) Simulate(ctx context.Context, opt simulate.Options) (*record.Loade
 	interrupted := errors.Is(err, context.Canceled)
 	finish = cmp.Or(finish, record.CopyModelCompanions(j.Dir))
 	SettleModelBackup(j.Dir, err == nil && finish == nil, notify)
-	if errors.Is(err, trainer.ErrTrainingLost) { // the run cannot be resumed: its clients have finished
+	hasSameBatches := slices.ContainsFunc(result.Summary.Findings, func(f finding.Finding) bool { return f.Kind == finding.SameBatches })
+	if errors.Is(err, trainer.ErrTrainingLost) || err != nil && hasSameBatches { // such a run cannot be resumed
 		return nil, result, errors.New(err.Error() + "\n  its record is in " + j.Dir) // unwrapped, for exit status 1
 	}
 	if failed := err != nil && !interrupted && !errors.As(err, &diverged); failed || finish != nil {
