@@ -2,7 +2,7 @@
 
     python scripts/methodbench/beside_ddp.py DATA FOLDER METHOD [--mbit 100] [--steps N]
 
-METHOD is alone, ddp, weir, or weir-ddp for weir run --ddp, which takes the steps of DDP.
+METHOD is alone, weir, weir-ddp for weir run --ddp, or one of PyTorch's: ddp, powersgd, post-local.
 It prints the final model's losses, the time, and the bytes that the hosts have sent. DATA has the
 data set shakespeare. It needs torch and transformers, and for the hosts root and
 `tests/launch/hostlab install`. HOSTLAB may name the folder of their lab.
@@ -33,8 +33,9 @@ HERE = Path(__file__).resolve().parent
 HOSTLAB = HERE.parents[1] / "tests/launch/hostlab"
 HOSTS = (1, 2, 3, 4)
 SCRIPT_STEPS, BATCH, STEP_SECONDS = 1200, 4, 0.5
-DEFAULT_STEPS = {"alone": SCRIPT_STEPS, "ddp": SCRIPT_STEPS // 3, "weir": SCRIPT_STEPS}
-DEFAULT_STEPS["weir-ddp"] = DEFAULT_STEPS["ddp"]
+TORCH_METHODS = ("ddp", "powersgd", "post-local")
+DEFAULT_STEPS = dict.fromkeys(("alone", "weir"), SCRIPT_STEPS)
+DEFAULT_STEPS |= dict.fromkeys(("weir-ddp", *TORCH_METHODS), SCRIPT_STEPS // 3)
 TIMEOUT_SECONDS = 7200
 SETUP = "export " + " ".join(
     [
@@ -101,15 +102,17 @@ def train_alone(steps: int) -> Weights:
 
 def train_with_ddp(hosts: Hosts) -> Weights:
     torchrun = f"{shlex.quote(sys.executable)} -m torch.distributed.run --nnodes {len(HOSTS)}"
+    began = time.monotonic()
     ranks = [
         hosts.start(host, f"{torchrun} --node-rank {host - 1} --master-addr n1 train.py")
         for host in HOSTS
     ]
     if any(rank.wait(TIMEOUT_SECONDS) for rank in ranks):
         sys.exit("torchrun has failed: see its output above")
-    first, second, *_, end = times = json.loads(Path("times.json").read_text())
-    step_seconds = (end - second) / (len(times) - 2)
-    print(f"{end - first:.0f} s; {step_seconds:.3f} s for each step after the first")
+    print(f"{time.monotonic() - began:.0f} s for the whole command")
+    first, _, third, *_, end = times = json.loads(Path("times.json").read_text())
+    step_seconds = (end - third) / (len(times) - 3)  # PowerSGD starts in the third step
+    print(f"{end - first:.0f} s in steps; {step_seconds:.3f} s for each from the third on")
     print(hosts.describe_traffic(), flush=True)
     weights: Weights = torch.load("model.pt")
     return weights
@@ -145,6 +148,8 @@ def main() -> None:
     parser.add_argument("--steps", type=int)
     parser.add_argument("--batch", type=int, default=BATCH, help="the samples of a host's step")
     parser.add_argument("--lr", type=float, default=1e-4)
+    parser.add_argument("--matrix-rank", type=int, default=4, help="of PowerSGD's approximation")
+    parser.add_argument("--period", type=int, default=100, help="of post-local SGD, in steps")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="for weir")
     args = parser.parse_args()
     steps = args.steps or DEFAULT_STEPS[args.method]
@@ -158,9 +163,8 @@ def main() -> None:
     os.chdir(project)
     shutil.copy(HERE / "beside_ddp_script.py", "train.py")
     torch.save(training.clone(), "passages.pt")
-    settings = {"model": minilm.MODEL, "classes": minilm.CLASSES, "lr": args.lr}
-    settings["batch"] = args.batch
-    settings["steps"] = steps
+    settings = {"model": minilm.MODEL, "classes": minilm.CLASSES, "steps": steps}
+    settings |= {key: vars(args)[key] for key in ("method", "batch", "lr", "matrix_rank", "period")}
     settings["step_seconds"] = 0 if args.method == "alone" else STEP_SECONDS
     Path("settings.json").write_text(json.dumps(settings))
 
@@ -169,7 +173,7 @@ def main() -> None:
     else:
         lab = Path(os.environ.get("HOSTLAB", project.parent / "lab"))
         with open_hosts(lab, args.mbit) as hosts:
-            is_ddp, options = args.method == "ddp", [f"--set={text}" for text in args.set]
+            is_ddp, options = args.method in TORCH_METHODS, [f"--set={text}" for text in args.set]
             options += ["--ddp"] * (args.method == "weir-ddp")
             weights = train_with_ddp(hosts) if is_ddp else train_in_weir(hosts, options)
     losses = [measure_loss(weights, passages) for passages in (validation, test)]
