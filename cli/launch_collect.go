@@ -93,7 +93,10 @@ func (c *collector) collectRun(term console.Terminal) error {
 	}
 	c.printWarnings(term.Err, &loaded.Summary)
 	state := "is unfinished at"
-	if hasEnded(loaded.Summary) {
+	switch {
+	case checkRunResult(loaded.Summary) != nil:
+		state = "has failed at"
+	case hasEnded(loaded.Summary):
 		state = "has ended at"
 	}
 	_, err = fmt.Fprintf(term.Out, "the run %s %s version %d: weir report %s\n",

@@ -144,7 +144,7 @@ func (c *launchPauseCmd) Run(ctx context.Context, term console.Terminal) error {
 	return c.changeLaunch(ctx, term, func(l *launch.Launch, b launch.Backend) error {
 		err := b.Pause(ctx)
 		if err == nil {
-			_, err = fmt.Fprintf(term.Out, "%s is paused: continue with %s\n", l.Name, l.FormatCommand("start"))
+			_, err = fmt.Fprintf(term.Out, "%s is paused: continue with %s --wait\n", l.Name, l.FormatCommand("start"))
 		}
 		return err
 	})

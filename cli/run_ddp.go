@@ -182,8 +182,8 @@ func explainFailedJob(l *launch.Launch, out string, loaded *record.Loaded, cause
 	if !slices.ContainsFunc(scripts, func(s delivery.Script) bool { return s.Client == 0 }) {
 		why += "\nnothing has arrived from " + l.NameMachines().NameClient(0) + ", which runs rank 0, and so probably has the checkpoints"
 	}
-	return fmt.Errorf("%s\nthe script's files so far are in %s, in a folder for each machine. %s starts the script again, with the "+
-		"first machine's files on all; %s also sends your edits", launch.MaskLines(why), filepath.Join(out, "files"),
+	return fmt.Errorf("%s\nthe script's files so far are in %s, in a folder for each machine. Once all machines answer, %s starts the "+
+		"script again, with the first machine's files on all; %s also sends your edits", launch.MaskLines(why), filepath.Join(out, "files"),
 		l.FormatCommand("start")+" --wait", l.FormatCommand("update")+" --wait")
 }
 

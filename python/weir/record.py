@@ -153,7 +153,8 @@ class Record:
             kept = sorted(p.stem for p in path.parent.glob("*.safetensors")) or ["none"]
             raise FileNotFoundError(
                 f"{self.folder} has no model {which!r}. Besides the final one it kept "
-                f"{', '.join(kept)}: see checkpoint.best and checkpoint.every"
+                f"{', '.join(kept)}: load 'final'. A run keeps others with checkpoint.best or "
+                "checkpoint.every, and a prepared script its best one with loader.report"
             )
         return path
 

@@ -353,7 +353,7 @@ func (s *backend) Observe(ctx context.Context) (launch.State, error) {
 	case failure != nil && (isStuck || in.hasBrokenWorker()):
 		state.Stage, state.Why = launch.Failed, failure.Error()+resume+", or send corrected code with "+s.FormatCommand("update")
 	case isIdle && in.findInPhases(phaseStopped) != nil:
-		state.Stage, state.Why = launch.Failed, s.Name+" is paused: continue with "+s.FormatCommand("start")
+		state.Stage, state.Why = launch.Failed, s.Name+" is paused: continue with "+s.FormatCommand("start")+" --wait"
 	case isStuck && in.findInPhases(phaseUnreachable) == nil || stuckTime > launch.MaxSilence:
 		state.Stage, state.Why = launch.Failed, "the run lacks a worker or a majority of its nodes"+resume
 		fallthrough

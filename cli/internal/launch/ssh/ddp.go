@@ -85,7 +85,7 @@ func (s *backend) renewJob(ctx context.Context, h *Hosts, in inspection) (inspec
 		advice := "to train without that one, get the checkpoints with " + s.FormatCommand("fetch") +
 			", and give them to a new run with --copy"
 		if slices.ContainsFunc(in, func(p processState) bool { return p.Machine == first && !isAnswering(p) }) {
-			advice = "repeat this command when " + first + " is back. It runs rank 0, so the script's checkpoints are probably only there"
+			advice = "repeat this command when " + first + " is back. It runs rank 0, and so may have the only checkpoints. Or, " + advice
 		}
 		return in, fmt.Errorf("%w\na job for DDP needs all of its machines: %s", err, advice)
 	}

@@ -40,7 +40,7 @@ func (h *Hosts) checkEnvironment(ctx context.Context, processes []Process) error
 		if needsTrainer && trainer != "" && (path.IsAbs(trainer) && !strings.Contains(trainer, h.Dir+"/") ||
 			!strings.Contains(trainer, "/")) {
 			command = fmt.Sprintf("command -v %s || { echo %s >&2; exit 1; }", words.ShellQuote(trainer), words.ShellQuote(
-				"has no "+trainer+" for problem.command: activate its environment, as in --setup '. ~/venv/bin/activate'"))
+				"has no "+trainer+" after the setup: let --setup activate its environment, as in '. ~/venv/bin/activate'"))
 		}
 		return h.runAfterSetup(ctx, machine, nil, command)
 	})
