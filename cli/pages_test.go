@@ -55,6 +55,7 @@ var others = []other{
 		`weir run --ddp --hosts .*|weir launch start launches/train-1 --wait`,
 		"test_a_failed_job_resumes_from_the_files_of_rank_0", "on two machines that are folders",
 	},
+	{`hf download .*`, "test_a_downloaded_model_reaches_machines_without_internet", "in the full tier"},
 	{`weir run --simulate .*`, "test_the_starter_runs_on_simulated_machines", "with two machines"},
 	{`weir sim sites\.yaml`, "test_multi_gpu_page", "in the full tier"},
 	{`sbatch .*`, "test_two_requeues_change_nothing", "in the full tier, without GPUs"},

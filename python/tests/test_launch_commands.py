@@ -92,3 +92,20 @@ def test_delete_fetches_from_a_machine_that_is_back(lab):
     assert list(project.glob("runs/train-1/**/worker-2.log"))
     assert json.loads(record.read_text())["seconds"] == seconds
     assert not list(lab.glob("home/*/weir-launches/*"))
+
+
+@full
+def test_a_downloaded_model_reaches_machines_without_internet(lab):
+    pytest.importorskip("transformers")
+    project, model = lab.parent / "project", "sentence-transformers/all-MiniLM-L6-v2"
+    download = [Path(sys.executable).with_name("hf"), "download", model, "--cache-dir", "hf"]
+    if subprocess.run([*download, "config.json", "model.safetensors"], cwd=project).returncode:
+        pytest.skip(f"needs {model} from huggingface.co")
+    load = f"__import__('transformers').AutoModel.from_pretrained('{model}').config"
+    write_script(project, validation=f"{load}.to_json_file('loaded.json')")
+    flags = ["--hosts=a,b", f"--port={random.randrange(24000, 28000, 4)}", "--copy=hf"]
+    flags += ["--env=HF_HUB_CACHE=hf", "--env=HF_HUB_OFFLINE=1"]
+    ended = run_weir(project, "run", *flags, "--", sys.executable, "train.py")
+    assert ended.returncode == 0, ended.stderr
+    loaded = json.loads((project / "runs/train-1/output/loaded.json").read_text())
+    assert loaded["hidden_size"] == 384
