@@ -144,7 +144,7 @@ func (s *backend) installProject(ctx context.Context, machine string) error {
 	if h := s.newHosts(s.layout); s.Roles != nil {
 		return h.runRemotely(ctx, machine, nil, nil, h.inDir("./weir launch step link-own "+h.projectDir+" ."))
 	}
-	return s.installCopies(ctx, machine, launch.ProjectFolder)
+	return s.newCopier().installCopies(ctx, machine, launch.ProjectFolder)
 }
 
 func (s *backend) installArchive(ctx context.Context, machine string) error {
@@ -264,7 +264,7 @@ func (s *backend) installAndStart(ctx context.Context, h *Hosts, processes []Pro
 	if err := cmp.Or(s.SaveSubmission(launch.Submission{}), s.ReopenResults(), s.writeCluster()); err != nil {
 		return err
 	}
-	if err := s.fillCopyStores(ctx, h, processes); err != nil {
+	if err := s.newCopier().fillCopyStores(ctx, processes); err != nil {
 		return err
 	}
 	for _, own := range groupByMachine(processes) {

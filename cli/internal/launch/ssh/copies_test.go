@@ -42,7 +42,7 @@ func TestCopiesReachAllHomesAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		h, began := b.newHosts(b.layout), time.Now()
-		if err := b.fillCopyStores(t.Context(), h, h.Processes); err != nil || time.Since(began) != time.Minute {
+		if err := b.newCopier().fillCopyStores(t.Context(), h.Processes); err != nil || time.Since(began) != time.Minute {
 			t.Error(time.Since(began), err)
 		}
 		for _, home := range []string{"gpu1", "gpu2", "gpu3"} {

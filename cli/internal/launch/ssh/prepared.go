@@ -100,7 +100,7 @@ func (s *backend) installFreshCopy(ctx context.Context, machine string) error {
 	if err != nil {
 		return err
 	}
-	return s.installCopies(ctx, machine, freshProject)
+	return s.newCopier().installCopies(ctx, machine, freshProject)
 }
 
 // keepFirstGPU is a shell command that hides all GPUs but the first.
