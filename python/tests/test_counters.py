@@ -11,6 +11,7 @@ from test_prepare_habits import simulate
 from tiers import full
 
 from weir._prepare.counters import check_counters
+from weir._prepare.module_counters import ModuleCounters
 from weir._protocol.notices import UnsupportedError
 
 SCRIPT = """
@@ -101,3 +102,89 @@ assert count == 2 * len(x) // len(batch)
     ended, _ = simulate(tmp_path, source, {"count": machines})
     assert ended.returncode == is_refused, ended.stderr
     assert ("advances count" in ended.stderr) == is_refused != (tmp_path / "trained").exists()
+
+
+MODULE = """
+import torch
+class Model(torch.nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.n, self.mean, self.kind, self.epoch = 0, torch.zeros(2), "plain", 0
+        self.register_buffer("count", torch.tensor(0))
+    def begin_epoch(self):
+        self.epoch += 1
+        return self.epoch
+    def forward(self, x):
+        {forward}
+model = Model()
+counters = watch(model)
+for step in range(4):
+    step == 1 and model.begin_epoch()
+    {loop}
+    model(torch.ones(2))
+    counters.check_step()
+"""
+
+
+def run_module(folder, forward, loop=""):
+    text = MODULE.format(forward=textwrap.indent(forward, " " * 8).strip(), loop=loop)
+    (folder / "train.py").write_text(text)
+    runpy.run_path(str(folder / "train.py"), {"watch": ModuleCounters})
+
+
+@pytest.mark.parametrize(
+    "name, forward",
+    [
+        ("n", "self.n += 1\nreturn x * min(1, self.n / 500)"),
+        ("n", "if self.training: self.n += 1\nself.beta = self.n / 9\nreturn x, self.beta * x"),
+        ("n", "self.n += 1\nif self.n < 500: return x\nreturn -x"),
+        ("n", "self.n += 1\nif self.kind == 'plain': x = x * self.n\nreturn {'loss': x}"),
+        ("count", "self.count += 1\nreturn x / self.count"),
+    ],
+)
+def test_a_counter_of_a_module_is_named(tmp_path, name, forward):
+    with pytest.raises(UnsupportedError, match=rf"line 12 of train.py advances self.{name} in"):
+        run_module(tmp_path, forward)
+
+
+CORRECT_MODULES = {
+    "a log": ["self.n += 1\nif self.n < 9: print(self.n)\nreturn x"],
+    "a report": ["self.n += 1\nreturn {'step': self.n, 'loss': x} if x.sum() else (x, self.n)"],
+    "a count of epochs": ["return x * self.epoch"],
+    "a set count": ["self.n += 1\nreturn x * self.n", "model.n = 2 * step"],
+    "a filled count": ["self.count += 1\nreturn x * self.count", "model.count.fill_(2 * step)"],
+    "another kind": ["self.n += 1\nif self.kind == 'annealed': x = x * self.n\nreturn x"],
+    "a running mean": ["self.n += 1\nself.mean += x\nreturn x - self.mean / self.n"],
+    "a mean in place": ["self.n += 1\nself.mean.lerp_(x, 0.1)\nreturn self.mean / self.n"],
+    "a count of samples": ["self.n += len(x)\nreturn x / self.n"],
+    "a place": ["self.n += 1\nx = torch.ones(9)[self.n]\nreturn x"],
+}
+
+
+@pytest.mark.parametrize("lines", CORRECT_MODULES.values(), ids=CORRECT_MODULES)
+def test_a_correct_module_trains_on(tmp_path, capsys, lines):
+    run_module(tmp_path, *lines)
+    assert "skipped the check" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("line, is_refused", [("", True), ("model.n = loader.step", False)])
+def test_a_module_that_anneals_is_refused_or_reaches_its_end(tmp_path, line, is_refused):
+    source = f"""
+class Annealed(torch.nn.Sequential):
+    def __init__(self, inner):
+        super().__init__(inner)
+        self.n = 0
+    def forward(self, batch):
+        self.n += 1
+        return super().forward(batch).square().mean() * min(1, self.n / 50)
+model = Annealed(model)
+loader = weir.prepare(model, optimizer, loader)
+for epoch in loader.epochs(2):
+    for batch in loader:
+        {line}
+        optimizer.zero_grad(), model(batch).backward(), optimizer.step()
+assert model.n == 2 * len(x) // len(batch)
+"""
+    ended, _ = simulate(tmp_path, source, {"count": 2})
+    assert ended.returncode == is_refused, ended.stderr
+    assert ("advances self.n" in ended.stderr) == is_refused

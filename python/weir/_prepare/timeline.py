@@ -16,7 +16,7 @@ from typing import Any
 
 from weir._prepare.average import MovingAverage
 from weir._prepare.boundaries import Boundaries
-from weir._prepare.counters import check_counters
+from weir._prepare.counters import Counters
 from weir._prepare.data import SiteBatches, rewind_batches
 from weir._prepare.habits import LaterStage, advise_on_own_model
 from weir._prepare.placement import Placement
@@ -109,6 +109,7 @@ class Timeline:
         self._rate_ratio: RateFactor | None = None  # once this site has another rate than the run
         self._timer = StepTimer(model)
         self._statistics = RunningStatistics(model)
+        self._counters = Counters(model)
         self._site, self._model, self._schedulers = site, model, schedulers
         self._batches, self._averages = batches, averages
         self._validations = Validations()
@@ -121,7 +122,7 @@ class Timeline:
         self._unvalidated = 0  # the end of the last round, in the kept state
         self._data_before_dry_step: dict[str, Any] | None = None
         self._judged_rate: dict[str, float] = {}  # until the next update reports it
-        self._has_had_stretch = self._has_had_round = self._has_checked_counters = False
+        self._has_had_stretch = self._has_had_round = False
         self._late_refusals: dict[str, tuple[str, int]] = {}  # by file: the text, and its time
         self._accountants = find_accountants()
 
@@ -402,9 +403,8 @@ class Timeline:
                 "`for epoch in loader.epochs(n)`, on `for batch in loader`. If a wrapper reads "
                 "batches ahead, give prepare that wrapper, or remove it"
             )
-        if not self._has_checked_counters and _count_machines() > 1:
-            self._has_checked_counters = True
-            check_counters()
+        if _count_machines() > 1:
+            self._counters.check_step()
         self._schedulers.check_rates()
         self._requests.exchange.check_step()
 
