@@ -3,17 +3,19 @@
     python scripts/command_times.py [WORD ...]
 
 It prints a row for each command, or for those whose input is described by one of the words. The
-program weir must be on the PATH. No command contacts another machine.
+program weir must be on the PATH. The service and the launched machines are on loopback.
 """
 
 import json
+import os
 import random
 import shlex
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import NamedTuple
 
@@ -23,6 +25,8 @@ NO_WAITS = "--set clients.speed.median=1ms --set clients.link.latency=0s "
 NO_WAITS += "--set clients.link.up=10Gbit --set clients.link.down=10Gbit"
 CLIENTS = "--set clients.count={size} --set problem.partition.kind=iid"
 GRID = "--over local.lr=0.1,0.3 --set stop.time={size}s"
+ENDLESS = "--set stop.time=1000h"
+LOCAL_HOSTS = Path(__file__).resolve().parents[1] / "tests/launch/local_hosts.py"
 
 
 def write_table(folder: Path, rows: int) -> None:
@@ -58,6 +62,36 @@ def write_game(folder: Path, channels: int) -> None:
     (folder / "game.json").write_text(json.dumps(game))
 
 
+@contextmanager
+def serve_queue(folder: Path, runs: int) -> Iterator[None]:
+    """Runs a service, whose first run trains while the others wait."""
+    with subprocess.Popen(
+        ["weir", "serve"], env=build_environment(folder), stderr=subprocess.DEVNULL
+    ) as service:
+        try:
+            time.sleep(2)
+            for _ in range(runs):
+                time_command(f"submit quickstart {ENDLESS}", folder)
+            yield
+        finally:
+            for number in range(runs + 1, 0, -1):
+                time_command(f"stop local:{number}", folder)
+            service.terminate()
+
+
+@contextmanager
+def open_machines(folder: Path, count: int) -> Iterator[None]:
+    """Writes the launch of a run on machines that are folders."""
+    names = [f"m{n}" for n in range(count)]
+    subprocess.run([sys.executable, LOCAL_HOSTS, folder / "lab", *names], check=True)
+    flags = f"--name a --port 23000 {ENDLESS} {CLIENTS.format(size=count)}"
+    time_command(f"launch ssh quickstart {' '.join(names)} {flags}", folder)
+    try:
+        yield
+    finally:
+        time_command("launch delete launches/a --force", folder)
+
+
 class Input(NamedTuple):
     unit: str
     size: int
@@ -65,6 +99,8 @@ class Input(NamedTuple):
     commands: list[str]
     """They run in this order, in one folder."""
     write: Callable[[Path, int], None] | None = None
+    surround: Callable[[Path, int], AbstractContextManager[None]] = lambda _, __: nullcontext()
+    """Starts and ends what the commands contact."""
 
 
 INPUTS = [
@@ -123,15 +159,43 @@ INPUTS = [
         ],
     ),
     Input("channels", 1000, ["waterfill game.json"], write_game),
+    Input(
+        "queued runs",
+        20,
+        [
+            f"submit quickstart {ENDLESS}",
+            "runs local:",
+            "status local:1",
+            "logs local:1",
+            "stop local:1",
+            "fetch local:1",
+        ],
+        surround=serve_queue,
+    ),
+    Input(
+        "machines",
+        3,
+        [
+            f"launch {verb} launches/a"
+            for verb in ("start", "status", "fetch", "pause", "start", "stop", "wait", "delete")
+        ],
+        surround=open_machines,
+    ),
 ]
 
 
-def time_command(command: str, folder: str) -> str:
+def build_environment(folder: Path) -> dict[str, str]:
+    path = f"{folder}/lab/bin:{os.environ['PATH']}"
+    return os.environ | {"PATH": path, "WEIR_SERVICE": str(folder / "queue")}
+
+
+def time_command(command: str, folder: Path) -> str:
     """Returns the command's seconds, and its error if it has failed."""
     began = time.monotonic()
     ended = subprocess.run(
         ["timeout", str(TIMEOUT_SECONDS), "sh", "-c", f"exec weir {command}"],
         cwd=folder,
+        env=build_environment(folder),
         stdout=subprocess.DEVNULL,
         stderr=subprocess.PIPE,
         text=True,
@@ -141,10 +205,12 @@ def time_command(command: str, folder: str) -> str:
 
 
 def time_commands(given: Input, size: int) -> list[str]:
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
         if given.write:
-            given.write(Path(folder), size)
-        return [time_command(command.format(size=size), folder) for command in given.commands]
+            given.write(folder, size)
+        with given.surround(folder, size):
+            return [time_command(command.format(size=size), folder) for command in given.commands]
 
 
 def main() -> None:
