@@ -9,11 +9,9 @@ A thread cuts for a script that is blocked, as in a barrier, so no wait can clos
 
 from __future__ import annotations
 
-import statistics
 import threading
 import time
 import traceback
-from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -22,12 +20,12 @@ import torch
 
 from weir._ddp.board import Board
 from weir._ddp.link import Link
+from weir._ddp.round_timer import RoundTimer
 from weir._ddp.shared_model import SharedModel
 from weir._protocol.launch import refuse
 
 _POLL_INTERVAL = 0.02
 _SKIPPED_STEP_TIMEOUT = 2.0  # after a backward pass; a step that is left out calls no hook
-_TIMED_STEPS = 32
 
 
 class RunEndedError(RuntimeError):
@@ -57,7 +55,7 @@ class Rounds:
         self._overlap = self._early_steps = self._readers = 0
         self._is_current = self._is_stepping = self._is_over = False
         self._error = "weir has ended the run"
-        self._timer = _RoundTimer()
+        self._timer = RoundTimer()
         self.rate_factor = 1.0
         threading.Thread(target=self._serve, daemon=True).start()
         with self._changed:
@@ -78,7 +76,7 @@ class Rounds:
 
     def end_step(self, clock: int) -> None:
         """Sends the update if it is due, and waits for a version if the script is too far ahead."""
-        with self._changed, self._timer.end_step():
+        with self._changed, self._timer.end_step(is_early=not self._is_current):
             self._clock, self._position = max(self._clock, clock), self._position + 1
             self._is_stepping = False
             self._link.enter_phase("training")
@@ -200,33 +198,3 @@ class Rounds:
                     self._changed.wait(_POLL_INTERVAL)
                 if self._work is None or self._is_over:
                     return not self._is_over
-
-
-class _RoundTimer:
-    """Divides a round's time into steps, copies, waits and the rest, which counts as validation."""
-
-    def __init__(self) -> None:
-        self.passed_at = self._round_began = self._step_began = time.monotonic()
-        self.waited = self.copied = 0.0
-        self._steps: deque[float] = deque(maxlen=_TIMED_STEPS)
-
-    @contextmanager
-    def end_step(self) -> Iterator[None]:
-        self._steps.append(time.monotonic() - self._step_began)
-        yield
-        self._step_began = time.monotonic()
-
-    @contextmanager
-    def pause(self) -> Iterator[None]:
-        began = time.monotonic()
-        yield
-        self._step_began += time.monotonic() - began
-
-    def end_round(self, steps: int) -> tuple[float, dict[str, float]]:
-        """Returns the round's time without its waits, and its metrics."""
-        now, step = time.monotonic(), statistics.median(self._steps or [0.0])
-        seconds = max(0.0, now - self._round_began - self.waited)
-        rest = max(0.0, seconds - max(1, steps) * step - self.copied)
-        metrics = {"step_seconds": step, "exchange_seconds": self.copied}
-        self._round_began, self.waited, self.copied = now, 0.0, 0.0
-        return seconds, metrics | {"validation_seconds": rest}
