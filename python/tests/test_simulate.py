@@ -101,7 +101,7 @@ def test_personal_models(config, tmp_path):
     assert record.summary["best_model"]["version"] == 3  # it only gets better
     assert all((record.model("best")[k] == v).all() for k, v in record.model().items())
     assert any((record.model(2)[k] != v).any() for k, v in record.model().items())
-    with pytest.raises(FileNotFoundError, match="kept 2, best: see checkpoint"):
+    with pytest.raises(FileNotFoundError, match=r"kept 2, best: load 'final'.* checkpoint.every"):
         record.model(1)
 
 
