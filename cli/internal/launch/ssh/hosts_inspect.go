@@ -24,7 +24,9 @@ import (
 // These parts of remote commands act on the process whose id is in $i.
 const (
 	// isAliveCommand also sets p to the process's number.
-	isAliveCommand = `{ p=$(cat $i.pid 2>/dev/null) && ps -ww -p "$p" -o args= 2>/dev/null | grep -q -e "--id $i "; }`
+	// After a reboot, the number may be that of a shell that quotes the process's command, such as the one that starts it.
+	isAliveCommand = `{ p=$(cat $i.pid 2>/dev/null) && case $(ps -ww -p "$p" -o args= 2>/dev/null) in ` +
+		`*" -c "*"--id $i "*) false ;; *"--id $i "*) true ;; *) false ;; esac; }`
 	// readReasonCommand prints the stop reason in the summary whose path follows.
 	readReasonCommand = `sed -n 's/^ *"stopped_by": *"\(.*\)".*/\1/p'`
 	// inspectCommand reports on the run in the folder $r, unless the process is alive in another. Releases up to 0.3.0
